@@ -22,10 +22,9 @@ public final class Launcher {
   ///   - topology: every server needs an address.
   ///   - directory: contains the nodes' files, or copies of them.
   ///   - launchedAt: when the nodes were started, in seconds since 1970.
-  ///   - advise: what to do about the errors of a node; nil if they say it themselves.
   package init(
     _ topology: Topology, directory: RunDirectory, nodeGroup: any NodeGroup, display: Display,
-    launchedAt: Double = Date().timeIntervalSince1970, advise: @escaping ([String]) -> String? = { _ in nil }
+    launchedAt: Double = Date().timeIntervalSince1970
   ) {
     self.topology = topology
     self.directory = directory
@@ -34,7 +33,7 @@ public final class Launcher {
     self.launchedAt = launchedAt
     progress = RunProgress(of: topology, in: directory)
     progress.skipEarlierIncidents()
-    nodes = RunWatch(of: topology, in: directory, advise: advise)
+    nodes = RunWatch(of: topology, in: directory)
     siteWarnings = SiteWarnings(of: topology, in: directory)
   }
 

@@ -8,9 +8,6 @@ import ByzTopology
 struct RunWatch {
   private let topology: Topology
   private let directory: RunDirectory
-  private let advise: ([String]) -> String?
-  /// Advice takes a process, and a hostile host could fail again and again. So a node gets it once.
-  private var advised: Set<NodeID> = []
   /// The nodes that this launcher has started.
   private let nodes: [NodeID]
   /// Whether they are those of one site, which believes each of them.
@@ -40,11 +37,9 @@ struct RunWatch {
   /// Whether the remaining nodes have had enough time since `desertion` to end by themselves.
   private var isOverdue = false
 
-  /// - Parameter advise: see `Launcher`.
-  init(of topology: Topology, in directory: RunDirectory, advise: @escaping ([String]) -> String? = { _ in nil }) {
+  init(of topology: Topology, in directory: RunDirectory) {
     self.topology = topology
     self.directory = directory
-    self.advise = advise
     nodes = directory.ownNodes(in: topology)
     isOfSite = directory.site != nil
     nodeOutcomes = Dictionary(uniqueKeysWithValues: nodes.map { ($0, NodeOutcome(.running)) })
@@ -196,10 +191,8 @@ struct RunWatch {
     }
     let log = directory.log(of: node)
     let lines = directory.lastLines(ofLogOf: node)
-    let isFirstFailure = advised.insert(node).inserted
-    let advice = reason.flatMap { isFirstFailure ? advise([$0.sanitized(atMost: 2000)]) : nil }.map { "\n\($0)" } ?? ""
     return "\(node) \(nodeExit) at step \(step)\(reason.map { ": \($0.sanitized)" } ?? "")"
-      + (lines.isEmpty ? "" : "; the last lines of \(RunDirectory.shown(log)):\(lines)") + advice
+      + (lines.isEmpty ? "" : "; the last lines of \(RunDirectory.shown(log)):\(lines)")
   }
 
   /// Records which nodes were given up, or stopped without a known exit. Called after all nodes were stopped.

@@ -47,7 +47,7 @@ package struct Sandbox: Sendable {
   ///   - variables: the names of further environment variables to pass on.
   /// - Throws: if this host cannot make a sandbox.
   package init(mounting own: [String: Mount], hiding secrets: [String], variables: [String], hasNetwork: Bool) throws {
-    let python = try PythonNeeds.installation(withPythonPath: variables.contains("PYTHONPATH"))
+    let python = try PythonInstallation(withPythonPath: variables.contains("PYTHONPATH"))
     interpreter = python.executable
     self.variables = Self.usualVariables + variables
     self.hasNetwork = hasNetwork

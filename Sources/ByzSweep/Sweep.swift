@@ -16,7 +16,7 @@ public final class Sweep {
   private let executable: String
   /// The digest of `executable`, which is a part of the runs' ids, and the file's date.
   private let program: (digest: String, date: Date?)
-  private let sources: PythonSources
+  private var sources: SweptCode
   private let display: Display
   private let wake = DispatchSemaphore(value: 0)
   private(set) var rows: [SweepRow]
@@ -39,7 +39,7 @@ public final class Sweep {
   ///   - directory: the sweep's directory. Results in it are reused.
   ///   - executable: the program `byzsgd`.
   ///   - display: shows progress and errors.
-  /// - Throws: if `executable` cannot be read, or no Python can look for the modules of a program.
+  /// - Throws: if `executable` cannot be read, or a program cannot be copied.
   public init(
     _ combinations: [Grid.Combination], besides others: [Grid.Combination], of grid: Grid, as kind: RunKind,
     jobs: Int, keepsNodes: Bool, format: SweepTable.Format, directory: SweepDirectory, executable: String,
@@ -55,8 +55,10 @@ public final class Sweep {
     self.display = display
     let program = (digest: digest(of: try Data(contentsOf: URL(filePath: executable))), date: Self.date(of: executable))
     self.program = program
-    let sources = try PythonSources(
-      of: (combinations + others).compactMap { try? $0.topology.get() }, beside: executable)
+    var sources = SweptCode(topologyPath: grid.topologyPath, executable: executable)
+    for case .success(let topology) in combinations.map(\.topology) { try sources.add(topology) }
+    // An error in the others matters only if they are added later.
+    for case .success(let topology) in others.map(\.topology) { try? sources.add(topology) }
     self.sources = sources
     func row(_ combination: Grid.Combination) -> SweepRow {
       var row = SweepRow(combination, as: kind, by: program.digest, importing: sources)
@@ -132,6 +134,7 @@ public final class Sweep {
   func run(adding labels: [[String]], until interruption: Interruption) throws {
     var added = labels.compactMap { wanted in others.firstIndex { $0.labels == wanted }.map { others.remove(at: $0) } }
     for index in added.indices { added[index].isExcluded = false }
+    for run in added.compactMap(\.run) { try sources.add(run.topology) }
     rows += added
     (waiting, progress) = Self.queue(added, jobs: jobs)
     try runWaiting(interruption)
@@ -186,12 +189,13 @@ public final class Sweep {
 
   private func startRuns() throws {
     while running.count < jobs, let run = waiting.popFirst() {
-      try directory.prepare(run)
+      let topology = sources.applied(to: run.topology)
+      try directory.prepare(run, with: topology)
       let arguments =
         [
           executable, kind.command, directory.topology(of: run), "--run-directory",
           directory.runDirectory(of: run).path, "--quiet", "--launched-by", "\(getpid())",
-        ] + run.topology.code().flatMap { ["--code", $0.path] }
+        ] + topology.code().flatMap { ["--code", $0.path] }
       running.append((run, try ChildProcess("the run \(run.id)", arguments, errors: directory.log(of: run))))
     }
   }
@@ -241,11 +245,9 @@ extension Sweep {
   /// The changed program or Python file, because of which the result would not belong to the id of `run`; nil if
   /// nothing has changed.
   private func changeOfSources(of run: SweptRun) -> Failure? {
-    let isSame = SweptRun(run.topology, as: run.kind, by: program.digest, importing: sources.reread()).id == run.id
+    let isSame = !sources.hasChanged(for: run.topology)
     guard !isSame || Self.date(of: executable) != program.date else { return nil }
-    let changed =
-      isSame
-      ? executable : run.topology.code().map(\.path).joined(separator: " or ") + ", or a module that it may import,"
+    let changed = isSame ? executable : "the proposed program"
     return Failure(
       description: "\(changed) has changed since the sweep started; repeat the command to continue with the new version"
     )

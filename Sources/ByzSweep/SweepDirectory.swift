@@ -1,5 +1,6 @@
 import ByzFields
 import ByzMetrics
+import ByzPython
 import ByzRecord
 import ByzReport
 import ByzSystem
@@ -67,12 +68,13 @@ extension SweepDirectory {
 
   func clean() { try? FileManager.default.removeItem(atPath: "\(path)/running") }
 
-  func prepare(_ run: SweptRun) throws {
+  /// - Parameter copy: the topology of `run`, with the paths of the code that it executes.
+  func prepare(_ run: SweptRun, with copy: Topology) throws {
     discard(run)
     if let reason = makeDirectories(workingDirectory(of: run)) {
       throw Failure(description: "cannot make the directory \(workingDirectory(of: run)): \(reason)")
     }
-    try Data(run.topology.yaml.utf8).write(to: URL(filePath: topology(of: run)))
+    try Data(copy.yaml.utf8).write(to: URL(filePath: topology(of: run)))
   }
 
   /// Deletes the nodes' files except the honest servers' evaluations, from which curves are drawn.
@@ -105,8 +107,11 @@ extension SweepDirectory {
     let made = runDirectory(of: run)
     guard let summary = Self.readSummary(in: made) else { return nil }
     let files = FileManager.default
-    // Drops the addresses of deleted sockets, but keeps the description of the user's program.
-    let model = (try? made.readTopology())?.model ?? run.topology.model
+    // Drops the addresses of sockets and the paths of copies, but keeps the description of the user's program.
+    var model = run.topology.model
+    if let own = model.python, let described = try? made.readTopology().model.python {
+      model = own.described(as: described)
+    }
     try Data(run.topology.computing(with: model).yaml.utf8).write(to: URL(filePath: made.topology))
     if !keepingNodes { try thin(run, in: made) }
     try files.createDirectory(atPath: "\(path)/runs", withIntermediateDirectories: true)

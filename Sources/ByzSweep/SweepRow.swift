@@ -34,7 +34,7 @@ struct SweepRow {
   /// - Parameters:
   ///   - program: the digest of the program `byzsgd`.
   ///   - sources: the Python files that runs may import.
-  init(_ combination: Grid.Combination, as kind: RunKind, by program: String, importing sources: PythonSources) {
+  init(_ combination: Grid.Combination, as kind: RunKind, by program: String, importing sources: SweptCode) {
     labels = combination.labels
     switch combination.topology {
     case .success(let topology):
@@ -73,7 +73,7 @@ struct SweptRun {
   /// run, the program, and the Python files that the run may import, but not data files and libraries.
   let id: String
 
-  init(_ topology: Topology, as kind: RunKind, by program: String, importing sources: PythonSources) {
+  init(_ topology: Topology, as kind: RunKind, by program: String, importing sources: SweptCode) {
     self.topology = topology
     self.kind = kind
     let text = "program \(program)\n\(kind.rawValue)\n\(sources.digests(for: topology))\(topology.yaml)"

@@ -8,8 +8,6 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
   package var python: [String: String] = [:]
   /// The names of environment variables. Their values are those of the launcher, and never in a topology.
   package var environment: [String] = []
-  /// Patterns of the files that hosts get besides the modules that import statements name; nil for none.
-  package var files: [String]?
   package var maxMegabytes = 100
 
   package init() {}
@@ -29,7 +27,7 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
     FieldDeclaration(
       "python",
       "The path of Python on all hosts, or by host: `{alpha: ~/venv/bin/python}`. Default: each host looks for one "
-        + "that has the program's modules.",
+        + "that has NumPy.",
       schema: .either(.anyText, .mapping(from: ".*", to: .anyText)),
       yaml: { settings in
         let entries = settings.python.sorted { $0.key < $1.key }.map { "\($0.key.yamlScalar): \($0.value.yamlScalar)" }
@@ -52,21 +50,9 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
             ? name : item.fail("must be the name of a variable without a value, not '\(name.shown())'")
         }
       }),
-    FieldDeclaration(
-      "files",
-      "Files and directories in the program's directory that hosts and pods get besides the modules that its import "
-        + "statements name; `*` stands for any text. List data, and modules that it imports by a computed name.",
-      schema: .items(.anyText), yaml: { $0.files?.yamlList },
-      read: { field, settings in
-        settings.files = field.items()?.compactMap { item in
-          guard let path = item.required("a path").text() else { return nil }
-          let isInside = !path.isEmpty && !path.isAbsolutePath && !path.pathNames.contains("..")
-          return isInside ? path : item.fail("must be a path inside the program's directory, not '\(path.shown())'")
-        }
-      }),
     .integer(
       "max_megabytes", \.maxMegabytes, in: 1...10_000,
-      "The largest size of a program's files: those that a host gets, that a site seals, or that a worker copies."),
+      "The largest size of a program's files: those that are copied for a host, a site, a sweep or a worker."),
   ]
 
   init(_ field: Field) { Self.fields.read(Section(field, known: Self.fields.map(\.key)), into: &self) }

@@ -14,25 +14,24 @@ package struct SealedProgram {
   package private(set) var names: [String] = []
   /// The lines of the terms: each file's name and SHA-256.
   package private(set) var lines: [String] = []
-  private var remainingBytes: Int
-  private var remainingEntries = maxEntries
+  /// A sentence for each file with lines that are not ASCII.
+  package private(set) var lookAlikeWarnings: [String] = []
 
   package static let linePrefix = "file "
-  private static let maxEntries = 2000
-  /// Directories that tools make differently at each site. The copy lacks them, so nothing in them can run.
-  private static let omitted = ["__pycache__", ".git"]
 
   /// Copies and hashes the files, and executes none.
   ///
   /// - Throws: if the directory has anything that is no part of a program, or that can hide code from a reader.
   package init(directory: String, in topology: Topology) throws {
-    self.directory = directory
-    remainingBytes = topology.launch.maxMegabytes * 1_000_000
+    try self.init(ProgramFiles(directory: directory, in: topology))
+  }
+
+  private init(_ program: ProgramFiles) throws {
+    directory = program.directory
     copy = try makeTemporaryDirectory()
-    do {
-      try add(UntrustedDirectory(path: realPath(directory)), as: "")
-    } catch let error as ReadFailure {
-      throw Failure(description: "cannot read the program's directory \(directory.sanitized): \(error)")
+    try program.write(to: copy)
+    for file in program.files {
+      do { try seal(file.name) } catch { throw program.refusal(of: file.name, "\(error)") }
     }
   }
 
@@ -54,66 +53,45 @@ package struct SealedProgram {
       throw Failure(description: "\(link.sanitized) is a link, so its sender may still change it; replace it by a copy")
     }
     if let advice = first.source.adviceOnScripts { throw Failure(description: "\(path): \(advice)") }
-    try self.init(directory: directory, in: topology)
-    let examples = topology.training.publicExamples?.path.map { [(field: "training.public_examples", name: $0)] } ?? []
-    let mainFiles = code.flatMap { file in file.source.mainNames.map { (field: file.field, name: $0) } }
-    for (field, name) in mainFiles + examples where access("\(copy)/\(name)", F_OK) != 0 {
-      throw Failure(description: "\(path): \(field): '\(name.shown())' is not a file in \(directory.sanitized)")
-    }
+    let program = try ProgramFiles(directory: directory, in: topology)
+    try program.checkNamedFiles(of: code, in: topology)
+    try self.init(program)
   }
 
-  /// A sentence on the files that may be data; none if there is only code.
+  /// Sentences on the lines that need a closer look, and on the files that may be data.
   package var warnings: [String] {
     let others = names.filter { !["py", "toml", "md"].contains($0.fileExtension) }.map(\.sanitized)
-    if others.isEmpty { return [] }
-    return [
+    if others.isEmpty { return lookAlikeWarnings }
+    return lookAlikeWarnings + [
       "the program's directory also has \(shortList(others)). Partners see the names and hashes, so none may be yours. "
         + "Make sure that the program does not read them in place of your data"
     ]
   }
 
-  private mutating func add(_ source: UntrustedDirectory, as prefix: String) throws {
-    for entry in source.names where !Self.omitted.contains(entry) {
-      let name = prefix + entry
-      func refusal(_ problem: String) -> Failure {
-        Failure(description: "the program cannot be sealed: \("\(directory)/\(name)".sanitized): \(problem)")
-      }
-      // Swift joins some letters with a following dot, which would hide an extension.
-      guard entry.utf8.allSatisfy({ 32...126 ~= $0 }) else { throw refusal("its name is not ASCII; rename it") }
-      if let kind = Self.foreignKind(of: entry) { throw refusal("it is \(kind); move it out of this directory") }
-      remainingEntries -= 1
-      if remainingEntries < 0 { throw refusal("there are more than \(Self.maxEntries) files; move data elsewhere") }
-      if let subdirectory = try? source.subdirectory(entry) {
-        try add(subdirectory, as: "\(name)/")
-      } else {
-        do { try add(source.file(entry), as: name) } catch { throw refusal("\(error)") }
-      }
+  /// Checks that a file of the copy can be reviewed, and hashes it.
+  private mutating func seal(_ name: String) throws {
+    // Swift joins some letters with a following dot, which would hide an extension.
+    guard name.utf8.allSatisfy({ 32...126 ~= $0 }) else {
+      throw Failure(description: "its name is not ASCII; rename it")
     }
-  }
-
-  private mutating func add(_ file: UntrustedFile, as name: String) throws {
-    remainingBytes -= file.size
-    guard remainingBytes >= 0 else {
-      throw Failure(description: "the files exceed launch.max_megabytes; raise that, or move data elsewhere")
+    if name.contains(/\.(pyc|so(\.\d+)*)$/) {
+      throw Failure(description: "it is compiled code, which cannot be reviewed; move it out of this directory")
     }
     let path = "\(copy)/\(name)"
-    // The copy reports an error here.
-    _ = makeDirectories(parentDirectory(of: path))
-    try file.copy(first: file.size, to: path)
     if name.hasSuffix(".py") || name == "pyproject.toml" {
-      do { try HiddenCode.check(fileAt: path, isStrict: true) } catch {
+      let numbers: [Int]
+      do { numbers = try HiddenCode.check(fileAt: path, isStrict: true) } catch {
         throw Failure(description: "CAN HIDE CODE: \(error)")
       }
+      // The list is never shortened, or harmless lines could push another out of it.
+      let list = numbers.map(String.init).joined(separator: ", ")
+      if !numbers.isEmpty {
+        lookAlikeWarnings.append("\(name) has lines that are not ASCII, where different names can look alike: \(list)")
+      }
     }
+    // The terms do not cover permissions, so they must be the same at all sites.
+    chmod(path, 0o644)
     names.append(name)
     lines.append("\(Self.linePrefix)\(name.debugDescription) \(try sha256(ofFileAt: path).hexadecimal)")
-  }
-
-  /// What a file or directory of this name is, if it must not be part of a program.
-  private static func foreignKind(of name: String) -> String? {
-    if name.contains(/\.(pyc|so(\.\d+)*)$/) { return "compiled code, which cannot be reviewed" }
-    if name.hasSuffix(".secret") { return "a secret key" }
-    if name.wholeMatch(of: /topology\.yaml|(server|worker)-\d+/) != nil { return "a topology, or part of a run" }
-    return ["pyvenv.cfg", "conda-meta"].contains(name) ? "part of a Python environment" : nil
   }
 }

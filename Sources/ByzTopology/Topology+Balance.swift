@@ -33,14 +33,6 @@ extension Topology {
     }
   }
 
-  /// The patterns of the files that hosts and pods get with the program, besides its modules.
-  package var listedFiles: [String] { (launch.files ?? []) + [training.publicExamples?.path].compactMap(\.self) }
-
-  /// The field that names one of `listedFiles`.
-  package func field(listing file: String) -> String {
-    file == training.publicExamples?.path ? "training.public_examples" : "launch.files"
-  }
-
   /// How the workers divide a data set.
   package var partition: DataPartition { model.python?.partition ?? (model as? NeuralNetwork)?.partition ?? .equal }
 

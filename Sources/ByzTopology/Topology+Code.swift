@@ -48,6 +48,18 @@ extension Topology {
   /// Whether `node` calls the aggregation rule: every server does, and so does an attacker that searches against it.
   package func callsRule(_ node: NodeID) -> Bool { node.role == .server || faults[node]?.callsRule == true }
 
+  /// The same run with copies of its code, which have their whole paths beneath `root`.
+  ///
+  /// The data directory moves along if it is that of the program, as it is by default.
+  package func movingCode(beneath root: String) -> Topology {
+    var moved = movingCode { root + $0.path }
+    if var copy = moved.model.python, copy.dataPath == model.python?.source.directory {
+      copy.dataPath = copy.source.directory
+      moved.model = copy
+    }
+    return moved
+  }
+
   /// The same run with each Python file or app at the path that `destination` returns.
   package func movingCode(_ destination: (ProgramSource) -> String) -> Topology {
     with { topology in

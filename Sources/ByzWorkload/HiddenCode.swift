@@ -16,23 +16,25 @@ package struct HiddenCode: Error, CustomStringConvertible {
   /// Checks the module at `path`, which may be a link, and does not execute it.
   ///
   /// - Parameter isStrict: whether to refuse even constructs that are legitimate in a program that needs no review,
-  ///   such as a variable with a Greek name.
+  ///   such as an invisible character in a string.
+  /// - Returns: the numbers of the lines that are not ASCII. Different names can look alike there, and a terminal may
+  ///   reorder the code between letters that run from right to left.
   /// - Throws: the first such location. A missing file has none.
-  package static func check(fileAt path: String, isStrict: Bool) throws(HiddenCode) {
+  @discardableResult package static func check(fileAt path: String, isStrict: Bool) throws(HiddenCode) -> [Int] {
     let data: Data
     do {
       data = try UntrustedFile(realPath(path)).read(atMost: maxBytes)
     } catch {
-      if error.isMissing { return }
+      if error.isMissing { return [] }
       throw HiddenCode(line: nil, problem: "cannot be read: \(error)")
     }
-    try check(Array(data), isStrict: isStrict)
+    return try check(Array(data), isStrict: isStrict)
   }
 
-  static func check(_ source: [UInt8], isStrict: Bool) throws(HiddenCode) {
+  @discardableResult static func check(_ source: [UInt8], isStrict: Bool) throws(HiddenCode) -> [Int] {
     let byteOrderMark = Array("\u{FEFF}".utf8)
     let body = source.dropFirst(source.starts(with: byteOrderMark) ? byteOrderMark.count : 0)
-    var lexer = PythonLexer()
+    var nonASCIILines: [Int] = []
     for (number, bytes) in zip(1..., body.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)) {
       // A carriage return is harmless at the end of a line only.
       guard let text = String(validating: bytes.dropLast(bytes.last == UInt8(ascii: "\r") ? 1 : 0), as: UTF8.self)
@@ -40,9 +42,11 @@ package struct HiddenCode: Error, CustomStringConvertible {
       let line = Array(text.unicodeScalars)
       var problem = controlProblem(in: line)
       if number <= 2 { problem = problem ?? encodingProblem(in: text) }
-      if isStrict { problem = problem ?? lookProblem(in: line, lexer.parts(of: line)) ?? gapProblem(in: line) }
+      if isStrict { problem = problem ?? visibilityProblem(in: line) ?? gapProblem(in: line) }
       if let problem { throw HiddenCode(line: number, problem: problem) }
+      if !line.allSatisfy(\.isASCII) { nonASCIILines.append(number) }
     }
+    return nonASCIILines
   }
 
   /// With a declared encoding such as UTF-7, ordinary letters can end a comment (PEP 263).
@@ -66,28 +70,11 @@ package struct HiddenCode: Error, CustomStringConvertible {
     return control.map { "has the control character \(nameAndAdvice($0))" }
   }
 
-  /// Emoji and some scripts need these invisible characters after a visible one.
-  private static let joiners: [Unicode.Scalar] = ["\u{200C}", "\u{200D}", "\u{FE0F}"]
-
-  /// The blocks of the scripts that run from right to left. A terminal may reorder the code between two letters.
-  private static let rightToLeft: [ClosedRange<UInt32>] = [
-    0x0590...0x08FF, 0xFB1D...0xFDFF, 0xFE70...0xFEFF, 0x10800...0x10FFF, 0x1E800...0x1EFFF,
-  ]
-
-  private static func lookProblem(in line: [Unicode.Scalar], _ parts: [PythonLexer.Part]) -> String? {
-    for (index, scalar) in line.enumerated() where !scalar.isASCII {
-      if parts[index] == .code {
-        return "has \(name(scalar)) outside of strings and comments, where it can make two names look alike; use ASCII"
-      }
-      if joiners.contains(scalar), index > 0, !line[index - 1].isASCII { continue }
-      if scalar.properties.isDefaultIgnorableCodePoint || String(scalar).sanitized != String(scalar) {
-        return "has the invisible character \(nameAndAdvice(scalar))"
-      }
-      if parts[index] == .string, rightToLeft.contains(where: { $0.contains(scalar.value) }) {
-        return "has the right-to-left character \(nameAndAdvice(scalar))"
-      }
+  private static func visibilityProblem(in line: [Unicode.Scalar]) -> String? {
+    let invisible = line.first {
+      !$0.isASCII && ($0.properties.isDefaultIgnorableCodePoint || String($0).sanitized != String($0))
     }
-    return nil
+    return invisible.map { "has the invisible character \(nameAndAdvice($0))" }
   }
 
   /// After more blank columns, code may be off the screen, or the rest of a comment may look like the next line.
@@ -108,10 +95,9 @@ package struct HiddenCode: Error, CustomStringConvertible {
     return nil
   }
 
-  private static func name(_ scalar: Unicode.Scalar) -> String { String(format: "U+%04X", scalar.value) }
-
   private static func nameAndAdvice(_ scalar: Unicode.Scalar) -> String {
+    let name = String(format: "U+%04X", scalar.value)
     let escape = String(format: scalar.value > 0xFFFF ? "\\U%08x" : "\\u%04x", scalar.value)
-    return "\(name(scalar)); remove it, or in a string write \(escape)"
+    return "\(name); remove it, or in a string write \(escape)"
   }
 }

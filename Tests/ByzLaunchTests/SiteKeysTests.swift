@@ -142,7 +142,7 @@ import Testing
   func whatIsNoReadableProgramGetsNoValue(file: String) throws {
     try proposeProgram()
     let path = try root.write("# coding: utf-7", to: "beta/program/\(file)")
-    #expect(refusal { try value("beta") }.contains("cannot be sealed: \(path): "))
+    #expect(refusal { try value("beta") }.contains("cannot be copied: \(path): "))
   }
 
   @Test(arguments: ["../keys", "../keys/worker-1.secret", "model.py"]) func aProgramHasNoLinks(target: String) throws {

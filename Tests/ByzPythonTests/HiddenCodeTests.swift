@@ -26,12 +26,8 @@ import Testing
   @Test func aProgramIsUTF8() { #expect(problem([10, 35, 0x9B], isStrict: false).hasPrefix("line 2 is not UTF-8")) }
 
   @Test(arguments: [
-    ("cl\u{456}p = 0", "U+0456 outside"), ("\u{FF45}xec(x)", "U+FF45 outside"), ("a\u{FE0F} = 1", "U+FE0F outside"),
-    ("f'{\u{430}}'", "U+0430 outside"), ("rf'\\{\u{430}}'", "U+0430 outside"), ("f'{x:{\u{430}}}'", "U+0430 outside"),
-    ("f\"{x:'>5}{x:#x}\"; \u{430}", "U+0430 outside"), ("f'{d['#']}'; \u{430}", "U+0430 outside"),
-    ("'''\n'#\\''''; \u{430}", "line 2 has U+0430 outside"), ("x = 'a\u{200D}'", "invisible character U+200D"),
+    ("a\u{FE0F} = 1", "invisible character U+FE0F"), ("x = 'ü\u{200D}'", "invisible character U+200D"),
     ("x = '\u{E0061}'", "write \\U000e0061"), ("#\n# \u{FEFF}", "invisible character U+FEFF"),
-    ("x = '\u{5D0}' * 100  # '\u{5D0}'", "right-to-left character U+05D0"),
     ("x = 1" + String(repeating: "\t", count: 30) + "; evil()", "after 240 blank columns"),
   ])
   func onlyAProgramOfOnePersonMayHave(source: String, expected: String) {
@@ -41,9 +37,14 @@ import Testing
 
   @Test(arguments: [
     "", "\u{FEFF}# -*- coding: UTF-8 -*-\r\nif x:\r\n\ty = 1\r\n", "x = 1\n\u{C}\n# coding: utf-7", "f(encoding=name)",
-    "x = 1  # für 患者 \u{5D0}", "print(f'{x:.1f} µs {{ü}} {d[\"ü\"]} ⚠\u{FE0F}', '{ü}')", "'''\nZürich\n'''",
+    "x = 1  # für 患者 \u{5D0}", "print(f'{x:.1f} µs {{ü}} {d[\"ü\"]}', '{ü}')", "'''\nZürich\n'''",
   ])
   func anyProgramMayHave(source: String) { #expect(problem(source.utf8, isStrict: true) == "none") }
+
+  @Test func linesThatAreNotASCIIAreListed() throws {
+    let source = "\u{FEFF}clip = 1\ncl\u{456}p = 0\n\nx = '\u{5D0}' * 100  # '\u{5D0}'\n"
+    #expect(try HiddenCode.check(Array(source.utf8), isStrict: true) == [2, 4])
+  }
 
   @Test func consentDoesNotCoverHiddenCode() throws {
     let directory = TemporaryDirectory()

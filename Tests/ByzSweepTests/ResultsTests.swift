@@ -18,7 +18,7 @@ import Testing
 
   private func rows(of grid: Grid) throws -> [SweepRow] {
     try grid.combinations().map {
-      SweepRow($0, as: .simulated, by: "a1", importing: try PythonSources(of: [], beside: "/byzsgd"))
+      SweepRow($0, as: .simulated, by: "a1", importing: SweptCode(topologyPath: Self.topology, executable: "/byzsgd"))
     }
   }
 
@@ -104,7 +104,9 @@ import Testing
   @Test func theNameOfARunCoversAllThatMatters() throws {
     func id(_ set: [String] = [], as kind: RunKind = .simulated, by program: String = "a1") throws -> String {
       let topology = try TopologyFile(path: Self.topology).read(overriding: set)
-      return SweptRun(topology, as: kind, by: program, importing: try PythonSources(of: [], beside: "/byzsgd")).id
+      return SweptRun(
+        topology, as: kind, by: program, importing: SweptCode(topologyPath: Self.topology, executable: "/byzsgd")
+      ).id
     }
     let base = try id()
     #expect(base.count == 16 && base.allSatisfy(\.isHexDigit))
@@ -122,17 +124,15 @@ import Testing
     func id() throws -> String {
       let set = ["training.aggregation=python:\(root.path)/own/rules.py:middle"]
       let topology = try TopologyFile(path: Self.topology).read(overriding: set)
-      return SweptRun(
-        topology, as: .simulated, by: "a1", importing: try PythonSources(of: [topology], beside: root["byzsgd"])
-      ).id
+      var code = SweptCode(topologyPath: Self.topology, executable: root["byzsgd"])
+      try code.add(topology)
+      return SweptRun(topology, as: .simulated, by: "a1", importing: code).id
     }
     try root.write("from parts.inner import middle", to: "own/rules.py")
     try root.write("middle = 1", to: "own/parts/inner/__init__.py")
-    // A cycle of links.
-    try FileManager.default.createSymbolicLink(atPath: root["own/parts/parts"], withDestinationPath: "..")
     let first = try id()
     #expect(try id() == first)
-    try root.write("1", to: "own/elsewhere/results.csv")
+    try root.write("1", to: "plot.py")
     #expect(try id() == first)
     try root.write("middle = 2", to: "own/parts/inner/__init__.py")
     let changed = try id()

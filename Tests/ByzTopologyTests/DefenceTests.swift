@@ -51,7 +51,6 @@ import Testing
       ([program, "training={public_examples: 9, balance: none}"], "hardly ever be drawn"),
       ([program, "training.public_examples=9", "data.partition=own"], "name a file that public="),
       ([program, "training.public_examples=../secret.csv"], "a file in the program's directory"),
-      ([program, "training.public_examples=a*.csv"], "a file in the program's directory"),
       (network + ["training.public_examples=9"], "at least 10, one for each class"),
       (network + ["training.public_examples=public.csv"], "give a number"),
       (network + ["faults={worker-0: spare-public}"], "this run has none"),

@@ -18,8 +18,8 @@ import Testing
   }
 
   @Test(arguments: [
-    "{python: ~/a b/python3.11, files: []}", "{python: {ada@alpha: python3, 192.0.2.1: /bin/python}, max_megabytes: 3}",
-    "{environment: [A, b_1], files: ['*.txt', a/b]}",
+    "{python: ~/a b/python3.11}", "{python: {ada@alpha: python3, 192.0.2.1: /bin/python}, max_megabytes: 3}",
+    "{environment: [A, b_1]}",
   ]) func theSectionLaunchIsKeptAndNotInTheDigest(section: String) throws {
     let plain = try Examples.read(Examples.listed)
     let topology = try Examples.read(Examples.listed, set: ["launch=\(section)"])

@@ -32,27 +32,30 @@ import Testing
       from .clean import clean
       def read(): return [clean(word) for word in (pathlib.Path(__file__).parent.parent / "words.txt").open()]
       """,
-      "words.txt": "a\nb\nc\n", "goal.csv": "1\n2\n3\n", "diary.txt": "private", ".installed/rarity.py": "",
+      "words.txt": "a\nb\nc\n",
     ]
-    for (name, text) in files { try directory.write(text, to: name) }
+    for (name, text) in files { try directory.write(text, to: "program/\(name)") }
+    try directory.write("1\n2\n3\n", to: "data/goal.csv")
+    try directory.write("private", to: "diary.txt")
+    try directory.write("", to: ".installed/rarity.py")
   }
 
   /// Makes a virtual environment at `path` in the home directory of `host`.
-  private func makeEnvironment(_ path: String, on host: String, hasModule: Bool = true) throws {
+  private func makeEnvironment(_ path: String, on host: String) throws {
     let script = """
       import glob, sys, venv
       venv.create(sys.argv[1], system_site_packages=True, symlinks=True)
-      if sys.argv[2] == "true": open(glob.glob(sys.argv[1] + "/lib/*/site-packages")[0] + "/rarity.py", "w")
+      open(glob.glob(sys.argv[1] + "/lib/*/site-packages")[0] + "/rarity.py", "w")
       """
-    let result = try Running(["-c", script, "\(directory.path)/\(host)/\(path)", "\(hasModule)"], program: python)
+    let result = try Running(["-c", script, "\(directory.path)/\(host)/\(path)"], program: python)
       .wait()
     #expect(result.status == 0, "\(result.errors)")
   }
 
   private func launch(_ options: String...) throws -> Program.Result {
     let fields = [
-      "model={python: main.py}", "faults={}", "launch.environment=[GOAL_SCALE]",
-      "launch.files=[words.txt, goal.csv]",
+      "model={python: program/main.py}", "faults={}", "launch.environment=[GOAL_SCALE]",
+      "data={path: data}",
       "training={steps: 40, learning_rate: 0.5, momentum: {at: none}}", "quorum.linger_ms=60000",
     ]
     return try Running(
@@ -63,16 +66,16 @@ import Testing
 
   @Test func aProgramOfFiveFilesRunsWithEachHostsPython() throws {
     defer { hosts.cleanUp() }
-    try makeEnvironment(".venv", on: "alpha", hasModule: false)
     try makeEnvironment("miniconda3/envs/text", on: "alpha")
     try makeEnvironment("work/.venv", on: "beta")
     try makeEnvironment("odd place", on: "gamma")
-    let result = try launch("--set", "launch.python={gamma: '~/odd place/bin/python'}")
+    let pythons = "alpha: ~/miniconda3/envs/text/bin/python3, beta: ~/work/.venv/bin/python3"
+    let result = try launch("--set", "launch.python={\(pythons), gamma: '~/odd place/bin/python'}")
     #expect(result.status == 0, "\(result.errors)")
     // 18 is the sum of the data, times the variable.
     #expect(try hosts.files.summary().lost.isEmpty && hosts.files.summary().loss ?? 1 < 0.1)
     for text in [
-      "the hosts get 7 files", "/text/clean.py\n", "/goal.csv\n", "the values of GOAL_SCALE\n",
+      "the hosts get 6 files", "/text/clean.py\n", "/words.txt\n", "the values of GOAL_SCALE\n",
       "alpha/miniconda3/envs/text/bin/python3  ready\n", "beta/work/.venv/bin/python3 ", "gamma/odd place/bin/python ",
     ] { #expect(result.errors.contains(text), "\(result.errors)") }
     let sent = try FileManager.default.subpathsOfDirectory(atPath: hosts.remoteDirectory("beta"))
@@ -87,7 +90,7 @@ import Testing
     ]
     for (old, new, status) in [("alpha", "alpha", Int32(0)), ("GOAL_SCALE", "PATH", 64), ("beta", "other", 64)] {
       try text.replacing(old, with: new).write(toFile: topology, atomically: true, encoding: .utf8)
-      let resumed = try Running(resume + ["\(directory.path)/main.py"], program: "/usr/bin/env").wait()
+      let resumed = try Running(resume + ["\(directory.path)/program/main.py"], program: "/usr/bin/env").wait()
       #expect(
         resumed.status == status && resumed.errors.contains("decides what the hosts get") == (status != 0), "\(resumed)"
       )
@@ -97,12 +100,13 @@ import Testing
   @Test func whatHostsLackIsShownInOneTableBeforeAnythingStarts() throws {
     try makeEnvironment(".venv", on: "alpha")
     let result = try launch(
-      "--set", "workers.nodes.3.data=/absent", "--set", "launch.python={gamma: /absent/python3}")
+      "--set", "workers.nodes.3.data=/absent", "--set",
+      "launch.python={alpha: ~/.venv/bin/python3, gamma: /absent/python3}")
     #expect(result.status == 64 && result.errors.contains("no node was started"), "\(result.errors)")
     let rows = result.errors.split(separator: "\n")
     for (host, text) in [
       ("alpha", "/absent/goal.csv"), ("beta", "lacks the module rarity"),
-      ("gamma", "launch.python: cannot start /absent/python3"),
+      ("gamma", "launch.python: /absent/python3 is missing"),
     ] { #expect(rows.contains { $0.hasPrefix("  \(host) ") && $0.contains(text) }, "\(result.errors)") }
     #expect(!result.errors.contains("pip install") && !FileManager.default.fileExists(atPath: hosts.files.path))
     for name in Hosts.names {
@@ -110,44 +114,19 @@ import Testing
     }
   }
 
-  @Test func aPreflightNamesTheFileThatWasNotSent() throws {
-    defer { hosts.cleanUp() }
-    for host in Hosts.names { try makeEnvironment(".venv", on: host) }
-    let result = try launch("--set", "launch.files=[words.txt]")
-    #expect(result.status == 64, "\(result.errors)")
-    #expect(result.errors.contains("but not sent: goal.csv; add to launch.files"), "\(result.errors)")
-  }
-
-  @Test func dataDoNotLeaveUnderTheNameOfAModule() throws {
-    try directory.write("def clean(word): return word\ndef unused(): import util", to: "text/clean.py")
-    try FileManager.default.createSymbolicLink(atPath: directory["util.py"], withDestinationPath: "goal.csv")
-    let result = try launch("--dry-run")
-    #expect(result.status != 0)
-    #expect(result.errors.contains("util.py is a link to goal.csv, which is not a module"), "\(result.errors)")
-  }
-
-  @Test func aNodeThatFailsLaterNamesTheModuleThatWasNotSent() throws {
-    defer { hosts.cleanUp() }
+  @Test func aProgramBesideTheTopologyIsSentWithoutItsModules() throws {
+    try directory.write("import plugin", to: "alone.py")
     try directory.write("", to: "plugin.py")
-    try directory.write(
-      """
-      import byzsgd, importlib, numpy as np
-      for task in byzsgd.tasks({"w": np.zeros(3)}):
-          if task.gradient and task.step > 2: importlib.import_module("plugin")
-          if task.gradient: task.gradient["w"][...] = 1
-          task.answer(loss=1)
-      """, to: "main.py")
-    let result = try launch()
-    #expect(!result.errors.contains("no node was started"), "\(result.errors)")
-    #expect(result.errors.contains("but not sent: plugin.py; add to launch.files"), "\(result.errors)")
+    let result = try launch("--set", "model={python: alone.py, tensors: {w: [3]}}")
+    #expect(result.status == 64)
+    #expect(result.errors.contains("move plugin.py and the file that imports it into a directory"), "\(result.errors)")
   }
 
   @Test func nothingIsSentAfterWrongSettingsOrInADryRun() throws {
-    try Data(count: 1_500_000).write(to: URL(filePath: "\(directory.path)/goal.csv"))
+    try Data(count: 1_500_000).write(to: URL(filePath: "\(directory.path)/program/table.csv"))
     for (field, message) in [
-      ("launch.max_megabytes=1", "more than launch.max_megabytes (1)"),
-      ("launch.files=[absent]", "'absent' matches no file"),
-      ("launch.files=[../x]", "must be a path inside"),
+      ("launch.max_megabytes=1", "exceed launch.max_megabytes"),
+      ("launch.files=[absent]", "into a directory of their own"),
       ("launch.environment=[NOT_SET_HERE]", "NOT_SET_HERE is not set here"),
       ("launch.environment=[BYZSGD_REPRODUCIBLE]", "each host has its own BYZSGD_REPRODUCIBLE"),
       ("launch.environment=[A=b]", "without a value"), ("launch.python=/bin/sh", "must be the path of Python"),
@@ -156,8 +135,7 @@ import Testing
       let result = try launch("--set", field)
       #expect(result.status == 64 && result.errors.contains(message), "\(result.errors)")
     }
-    // A file stays here unless it is listed, although the program reads it.
-    let result = try launch("--dry-run", "--set", "launch.files=[words.txt]")
+    let result = try launch("--dry-run")
     #expect(
       result.status == 0 && result.output.contains("/words.txt\n") && !result.output.contains("goal"), "\(result)")
     #expect(!FileManager.default.fileExists(atPath: "\(directory.path)/alpha"))

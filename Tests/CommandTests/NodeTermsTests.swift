@@ -57,10 +57,6 @@ import Testing
   @Test func manifestsNeedTheTerms() throws {
     try expect(manifests("--site", "beta"), refuses: "name their directory with --keys")
     try expect(manifests("--keys", root["keys"]), refuses: "name it with --site")
-    let extra = try root.write("pass\n", to: "extra.py")
-    try expect(
-      manifests("--site", "beta", "--keys", root["keys"], "--no-sandbox", "--file", extra), refuses: "exactly the files"
-    )
     try expect(manifests("--site", "beta", "--keys", root["keys"]), refuses: "accept that with --no-sandbox")
     unlink(root["keys/terms.txt"])
     try expect(manifests("--site", "beta", "--keys", root["keys"]), refuses: "terms.txt is missing")

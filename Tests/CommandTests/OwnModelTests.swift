@@ -54,7 +54,7 @@ import Testing
     let model = "\(directory.path)/model.safetensors"
     let export = try Program.run("export", files.path, model)
     #expect(export.output.hasPrefix("\(model): the median of 5 servers' models after step 100\n"), "\(export.errors)")
-    let evaluation = try Program.run("evaluate", files.path, "\(digits).py")
+    let evaluation = try Program.run("evaluate", files.path, "\(digits)/digits.py")
     #expect(evaluation.output.hasPrefix("step 100: accuracy "), "\(evaluation.errors)")
     let measured = try python(
       """
@@ -111,7 +111,7 @@ import Testing
 
   /// `describe` adds the model to a topology, and prints which worker has which data.
   @Test func describeShowsModelAndPartition() throws {
-    try directory.write(String(contentsOfFile: "\(digits).py", encoding: .utf8), to: "digits.py")
+    try directory.write(String(contentsOfFile: "\(digits)/digits.py", encoding: .utf8), to: "digits.py")
     func describe(_ partition: String) throws -> String {
       let topology = try directory.write(
         """
@@ -142,7 +142,7 @@ import Testing
     let path = try directory.write(
       """
       import sys
-      sys.path += ["\(Repository.root)/Sources/Python", "\(Repository.root)/topologies"]
+      sys.path += ["\(Repository.root)/Sources/Python", "\(digits)"]
       import byzsgd
       \(text)
       """, to: "program.py")

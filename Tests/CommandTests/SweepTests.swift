@@ -221,23 +221,22 @@ import Testing
   }
 
   /// Otherwise the table would mix the results of two versions.
-  @Test func editingAFunctionEndsASweep() throws {
+  @Test func aSweepRunsTheCodeWithWhichItBegan() throws {
     try temporary.write(String(contentsOfFile: quadratic, encoding: .utf8), to: "run.yaml")
-    let source = try temporary.write(
+    let source = temporary["own.py"]
+    try temporary.write(
       """
       def restless(vectors):
-          with open(__file__, "a") as file: file.write("#")
+          with open("\(source)", "w") as file: file.write("broken(")
           return vectors[0]
       """, to: "own.py")
     let grid = try temporary.write(
-      "topology: run.yaml\nset: {training.steps: 3}\naxes: {training.aggregation: [\"python:own.py:restless\"]}\n",
+      "topology: run.yaml\nset: {training.steps: 3}\n"
+        + "axes: {training.aggregation: [\"python:own.py:restless\"], seed: [1, 2]}\n",
       to: "own.yaml")
-    let result = try sweep(grid)
-    #expect(result.status != 0)
-    #expect(
-      result.errors.contains("\(source), or a module that it may import, has changed since the sweep started"),
-      "\(result.errors)")
-    #expect(!FileManager.default.fileExists(atPath: "\(directory)/runs"))
+    let result = try sweep(grid, "--jobs", "1")
+    #expect(result.status == 0, "\(result.errors)")
+    #expect(try String(contentsOfFile: source, encoding: .utf8) == "broken(")
   }
 
   @Test func anInterruptedSweepContinues() throws {

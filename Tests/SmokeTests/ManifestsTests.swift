@@ -10,13 +10,13 @@ import Testing
   private let topology: String
 
   init() throws {
-    try directory.write("import os, helper\n\nraise SystemExit('this must not run')\n", to: "program.py")
-    try directory.write("NAME = 'Zürich'\n", to: "helper.py")
+    try directory.write("import os, helper\n\nraise SystemExit('this must not run')\n", to: "code/program.py")
+    try directory.write("NAME = 'Zürich'\n", to: "code/helper.py")
     try directory.write("UNUSED = 1\n", to: "unused.py")
     topology = try directory.write(
       """
       name: Joint_Run
-      model: {python: program.py, tensors: {w: [1000000]}}
+      model: {python: code/program.py, tensors: {w: [1000000]}}
       data: {path: /srv/data}
       protocol: paper
       security: none
@@ -90,8 +90,6 @@ import Testing
     (["--data", "/d", "--memory", "1Gi", "--set", "model.tensors.w=[82000000]"], "--memory 1Gi: worker-0 needs"),
     (["--data-claim", "a b"], "--data-claim 'a b': must be like my-data"),
     (["--site", "beta", "--data", "/d", "--data-claim", "worker-0=a"], "worker-0 is not among the nodes"),
-    (["--data", "/d", "--file", Program.path], "cannot go into the ConfigMap: it is larger than the limit"),
-    (["--data", "/d", "--set", "launch.files=[absent]"], "launch.files: 'absent' matches no file"),
     (["--set", "servers.nodes.0.address=tcp://alpha:9300"], "server-0 has the port 9300, at which pods serve metrics"),
     (["--site", "alpha", "--set", "faults.worker-0=reversed"], "your nodes would attack: worker-0"),
     (["--site", "alpha", "--set", "servers.nodes.0.data=/srv/Datasets/mnist"], "reads its data from /srv/Datasets"),
@@ -100,25 +98,20 @@ import Testing
     #expect(result.status == 64 && result.output.isEmpty && result.errors.contains(message), "\(result.errors)")
   }
 
-  @Test(arguments: [
-    ("x = 1; import key", "key.py, which is a link"), ("from linked.big import x", "linked, which is a link"),
-  ])
-  func importsThatCannotGoAlongAreRefused(statement: String, message: String) throws {
-    try directory.write(statement, to: "helper.py")
-    try directory.write("x = 1\n", to: "net/big.py")
-    try FileManager.default.createSymbolicLink(atPath: "\(directory.path)/key.py", withDestinationPath: topology)
-    try FileManager.default.createSymbolicLink(atPath: "\(directory.path)/linked", withDestinationPath: "net")
+  @Test(arguments: [(".env", 1, "it is hidden"), ("table.csv", 200_000, "put large modules into the image")])
+  func filesThatCannotGoAlongAreRefused(name: String, bytes: Int, message: String) throws {
+    try directory.write(String(repeating: "0", count: bytes), to: "code/\(name)")
     let result = try manifests(["--data", "/d"])
-    #expect(result.status == 64 && result.errors.contains(message), "\(result.errors)")
+    #expect(result.status == 64)
+    #expect(result.errors.contains(message), "\(result.errors)")
   }
 
-  @Test func podsGetOnlyTheFilesThatAreListed() throws {
-    try directory.write("open('words.txt'), open('patients.csv')\n", to: "helper.py")
-    try directory.write("friendly\n", to: "words.txt")
-    try directory.write("ill\n", to: "patients.csv")
-    let result = try manifests(["--data", "/d", "--set", "launch.files=['*.txt']"])
-    let note = "the ConfigMap has helper.py, program.py, topology.yaml, words.txt\n"
+  @Test func aRuleBesideTheTopologyStaysThere() throws {
+    try directory.write("import unused\n", to: "rule.py")
+    let result = try manifests(["--data", "/d", "--set", "training.aggregation=python:rule.py:middle"])
+    let note = "the ConfigMap has program/helper.py, program/program.py, rule.py, topology.yaml\n"
     #expect(result.errors.contains(note), "\(result.errors)")
+    #expect(result.output.contains("/etc/byzsgd/rule.py:middle"))
   }
 
   @Test func aFlowerAppKeepsItsDirectories() throws {
@@ -128,23 +121,9 @@ import Testing
     try directory.write("RATE = 1\n", to: "app/parts/task.py")
     let result = try manifests(["--set", "model={flower: app, tensors: {w: [1]}}", "--set", "data=null"])
     #expect(
-      result.errors.contains("has parts/both.py, parts/task.py, pyproject.toml, topology.yaml"), "\(result.errors)")
-    #expect(result.output.contains("model: {flower: /etc/byzsgd,"))
-  }
-
-  @Test func aListedFileKeepsItsDirectory() throws {
-    try directory.write("friendly\n", to: "text/words.txt")
-    let result = try manifests(["--data", "/d", "--set", "launch.files=[text]"])
-    #expect(result.output.contains("{key: text..words.txt, path: text/words.txt}"), "\(result.errors)")
-    #expect(result.output.contains("  text..words.txt: "))
-  }
-
-  @Test(.needsNumPy) func aPodThatLacksAFileSaysWhereToListIt() throws {
-    try directory.write("open('absent.txt')\n", to: "helper.py")
-    let command = ["BYZSGD_SECRET=mine", Program.path, "describe", topology]
-    let result = try Running(command, program: "/usr/bin/env").wait()
-    #expect(result.errors.contains("'absent.txt'"), "\(result.errors)")
-    #expect(result.errors.contains("add it to launch.files"), "\(result.errors)")
+      result.errors.contains("has program/parts/both.py, program/parts/task.py, program/pyproject.toml"),
+      "\(result.errors)")
+    #expect(result.output.contains("model: {flower: /etc/byzsgd/program,"))
   }
 
   @Test func aPodCanSendOnlyTheFilesOfItsNode() throws {
@@ -156,7 +135,7 @@ import Testing
         'get pods') echo pod/hostile ;;
         *) cd "$(mktemp -d "$HOME/pod-XXXX")" && echo text >log.txt && ln -s "$HOME" link
            ln -s /etc/passwd exit-status
-          echo forged >stolen && tar -c . ./link/program.py --transform='s,stolen,../server-0/log.txt,' ;;
+          echo forged >stolen && tar -c . ./link/unused.py --transform='s,stolen,../server-0/log.txt,' ;;
       esac
       """, to: "kubectl")
     chmod(kubectl, 0o700)

@@ -1,7 +1,6 @@
 """Learns which words of a sentence are friendly, with NumPy.
 
-It shows a program of several files: Documentation/hosts/programs.md. For other hosts, its topology needs
-`launch: {files: [vocabulary.txt]}`.
+It shows a program of several files: Documentation/hosts/programs.md.
 """
 
 import model

@@ -5,8 +5,6 @@ package enum Pod {
   /// The mount points of the ConfigMap, the Secret, the node's claim and the claim with the data.
   static let configuration = "/etc/byzsgd", keys = "/etc/byzsgd-keys", state = "/var/lib/byzsgd", data = "/data"
   static let runDirectory = "\(state)/run"
-  /// The directory of a site's program, in `configuration`.
-  static let sealedProgram = "program"
   /// Where the image has the data sets of the examples.
   static let examples = "/usr/share/byzsgd"
   static let metricsPort = 9300

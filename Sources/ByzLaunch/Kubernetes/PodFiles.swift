@@ -1,13 +1,12 @@
 import ByzFields
 import ByzProtocol
 import ByzPython
-import ByzRecord
 import ByzSystem
 import ByzText
 import ByzTopology
 import Foundation
 
-/// The files of a ConfigMap: the topology as pods see it, the user's Python files, and `launch.files`.
+/// The files of a ConfigMap: the topology as pods see it, and the `ProgramFiles`.
 struct PodFiles {
   /// By their paths in a pod's directory of the topology.
   private(set) var contents: [String: Data] = [:]
@@ -18,11 +17,18 @@ struct PodFiles {
 
   /// `kubectl apply` keeps a copy of an object in an annotation, and annotations have at most 256 KiB.
   private static let maxBytes = 180_000
-  private static let largeAdvice = "put large modules into the image, and data on a claim"
 
-  /// - Throws: if a file cannot be read, or the files do not fit a ConfigMap.
+  /// - Throws: if the files do not fit a ConfigMap.
   init(of nodes: [NodeID], in topology: Topology, _ settings: PodSettings) throws(Failure) {
-    let inPods = try topology.inPods(of: nodes, settings)
+    // A pod runs only code that is beside its topology, or one level below.
+    var prefixes: [String: String] = [:]
+    for (index, program) in settings.programs.filter(\.isWholeDirectory).enumerated() {
+      prefixes[program.directory] = index == 0 ? "program/" : "program-\(index + 1)/"
+    }
+    if let sealed = settings.terms?.program { prefixes[sealed.directory] = prefixes[sealed.copy] }
+    let inPods = try topology.inPods(of: nodes, settings) {
+      absolutePath(prefixes[$0.directory, default: ""] + $0.name, in: Pod.configuration)
+    }
     dataPaths = inPods.nodes.compactMapValues(\.dataPath)
     contents["topology.yaml"] = Data(inPods.yaml.utf8)
     let examples = nodes.filter { inPods.nodes[$0]?.dataPath?.hasPrefix(Pod.examples) == true }
@@ -30,10 +36,8 @@ struct PodFiles {
       let names = examples.map(\.description).joined(separator: ", ")
       notes.append("the image's example data are read by \(names); for your own, pass --data-claim")
     }
-    if let program = settings.terms?.program {
-      for name in program.names { try add("\(program.copy)/\(name)", as: "\(Pod.sealedProgram)/\(name)") }
-    } else {
-      try addImportedFiles(of: nodes, in: topology, settings)
+    for program in settings.programs {
+      for file in program.files { try add(file.contents, as: prefixes[program.directory, default: ""] + file.name) }
     }
     notes.append("the ConfigMap has \(contents.keys.sorted().joined(separator: ", "))")
     // The annotation is JSON.
@@ -44,29 +48,7 @@ struct PodFiles {
       throw Failure(
         description:
           "\(contents.keys.sorted().joined(separator: ", ")) have \(size) bytes, and a ConfigMap that kubectl "
-          + "applies at most \(Self.maxBytes); \(Self.largeAdvice)")
-    }
-  }
-
-  /// Adds the Python files of a person who runs all nodes, with what they import and `launch.files`.
-  private mutating func addImportedFiles(of nodes: [NodeID], in topology: Topology, _ settings: PodSettings)
-    throws(Failure)
-  {
-    let sources = topology.code(of: nodes).map(\.source)
-    let all = Set(sources + settings.files.map { .file(RunDirectory.absolute($0)) }).sorted { $0.path < $1.path }
-    let programs = all.filter { $0.path.hasSuffix(".py") || sources.contains($0) }
-    var named: Set<String> = []
-    for (path, name) in all.flatMap({ zip($0.mainFiles, $0.mainNames) }) where named.insert(path).inserted {
-      try add(path, as: name)
-    }
-    var others: Set<String> = []
-    for program in programs { others.formUnion(try Self.modules(importedBy: program)) }
-    others.formUnion(try Self.listedFiles(of: topology, beside: sources))
-    let directories = programs.map(\.directory.pathNames)
-    for path in others.subtracting(named).sorted() {
-      let names = path.pathNames
-      let depth = directories.filter(names.starts(with:)).map(\.count).min() ?? names.count - 1
-      try add(path, as: names.dropFirst(depth).joined(separator: "/"))
+          + "applies at most \(Self.maxBytes); put large modules into the image, and data on a claim")
     }
   }
 
@@ -79,48 +61,13 @@ struct PodFiles {
     return .list(contents.keys.sorted().map { ["key": .text(Self.key(of: $0)), "path": .text($0)] })
   }
 
-  private mutating func add(_ path: String, as name: String) throws(Failure) {
+  private mutating func add(_ data: Data, as name: String) throws(Failure) {
     let isValid = name.wholeMatch(of: #/[\w-][\w./-]*/#.asciiOnlyWordCharacters()) != nil
     guard isValid, contents[name] == nil, !name.contains(".."), !name.contains("./") else {
-      throw Failure(description: "\(path): a ConfigMap needs different names of letters, digits, '.', '_' and '-'")
+      throw Failure(
+        description: "\(name.sanitized): a ConfigMap needs different names of letters, digits, '.', '_' and '-'")
     }
-    guard !name.hasSuffix(".secret") else { throw Failure(description: "\(path): keys belong in the Secret") }
-    do {
-      contents[name] = try readNamedFile(path, atMost: Self.maxBytes)
-    } catch {
-      throw Failure(description: "\(path) cannot go into the ConfigMap: \(error); \(Self.largeAdvice)")
-    }
-  }
-
-  /// The files in the directory of `source` that it imports, directly or not.
-  private static func modules(importedBy source: ProgramSource) throws(Failure) -> [String] {
-    let path = source.path
-    let modules: [String]
-    do { modules = try PythonNeeds.modules(of: source).filter { $0 != path && $0.hasSuffix(".py") } } catch {
-      throw Failure(description: "cannot find the modules that \(path) imports: \(error)")
-    }
-    let directory = source.directory
-    if let outside = modules.first(where: { !$0.isBeneath(directory) }) {
-      throw Failure(description: "\(path) imports \(outside), which is not in its directory; move that file there")
-    }
-    // The directory may be a partner's, and a link may lead to a secret.
-    let paths = modules.flatMap { sequence(first: $0, next: parentDirectory).prefix { $0.isBeneath(directory) } }
-    if let link = paths.first(where: isLink) {
-      throw Failure(description: "\(path) imports \(link), which is a link; if you want that file, copy it there")
-    }
-    return modules
-  }
-
-  /// The files that `launch --over ssh` would send; none unless the topology lists some.
-  private static func listedFiles(of topology: Topology, beside sources: [ProgramSource]) throws(Failure) -> [String] {
-    let patterns = topology.listedFiles
-    if patterns.isEmpty || sources.isEmpty { return [] }
-    let needs: PythonNeeds
-    do { needs = try PythonNeeds(of: sources, patterns: patterns) } catch {
-      throw Failure(description: "cannot find the files of launch.files: \(error)")
-    }
-    try Upload.checkSending(needs, of: topology)
-    return needs.files.map(\.path)
+    contents[name] = data
   }
 
   /// Changes with any file.
@@ -146,16 +93,17 @@ struct PodFiles {
 
 extension Topology {
   /// The same run with the paths and listening addresses of pods. Its digest is the same.
-  fileprivate func inPods(of own: [NodeID], _ settings: PodSettings) throws(Failure) -> Topology {
-    let directory = settings.terms == nil ? Pod.configuration : "\(Pod.configuration)/\(Pod.sealedProgram)"
-    var topology = movingCode { absolutePath($0.name, in: directory) }
+  fileprivate func inPods(of own: [NodeID], _ settings: PodSettings, codePath: (ProgramSource) -> String)
+    throws(Failure) -> Topology
+  {
+    var topology = movingCode(codePath)
     for node in own {
       var placement = nodes[node] ?? NodePlacement()
       // A pod shares its limits with no other node.
       placement.site = placement.resolvedSite
       placement.host = KubernetesNames(run: name).name(of: node)
       placement.bind = placement.port.map { "tcp://*:\($0)" }
-      placement.dataPath = try dataPath(inPodOf: node, settings)
+      placement.dataPath = try dataPath(inPodOf: node, settings, program: topology.model.sources.first)
       topology.nodes[node] = placement
     }
     let readers = own.filter { $0.role == .server || model.hasPlaceholders }
@@ -172,13 +120,13 @@ extension Topology {
     return topology
   }
 
-  private func dataPath(inPodOf node: NodeID, _ settings: PodSettings) throws(Failure) -> String? {
+  private func dataPath(inPodOf node: NodeID, _ settings: PodSettings, program: String?) throws(Failure) -> String? {
     guard let common = commonDataPath else { return nil }
     if settings.dataClaim(of: node) != nil { return Pod.data }
     if let path = settings.dataPath { return path }
     let path = nodes[node]?.dataPath ?? common
     // Many apps download their data.
-    if isFlowerApp, settings.terms == nil, model.sources == [path] { return Pod.configuration }
+    if isFlowerApp, settings.terms == nil, model.sources == [path] { return program }
     if nodes[node]?.dataPath == nil, let example = ["/Datasets/mnist", "/Datasets/text"].first(where: path.hasSuffix) {
       return Pod.examples + example
     }

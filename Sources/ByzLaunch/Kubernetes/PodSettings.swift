@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzTopology
 
 /// What a site chooses for its pods. Other sites need not know it.
 package struct PodSettings {
@@ -7,8 +8,8 @@ package struct PodSettings {
   package var dataPath: String?
   /// The claim with the data of each node; under nil, that of all other nodes.
   package var dataClaims: [NodeID?: String] = [:]
-  /// Absolute paths of further files beside the program.
-  package var files: [String] = []
+  /// The code of the nodes. With terms, it is that of the sealed copy.
+  package var programs: [ProgramFiles] = []
   /// The terms that the site has compared, which each pod checks again; nil in a run of one person.
   package var terms: Terms?
   package var storageClass: String?

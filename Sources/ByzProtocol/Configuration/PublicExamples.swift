@@ -34,8 +34,7 @@ extension PublicExamples {
   fileprivate static func read(_ field: Field) -> PublicExamples? {
     guard let text = field.text() else { return nil }
     if Field.decimal(text) != nil { return .drawn(count: field.integer(in: counts, defaultValue: 1)) }
-    // In `launch.files`, which gets this path, the last three characters would make a pattern.
-    if !text.isEmpty, !text.isAbsolutePath, !text.pathNames.contains(".."), Set(text).isDisjoint(with: "*?[") {
+    if !text.isEmpty, !text.isAbsolutePath, !text.pathNames.contains("..") {
       return .file(text)
     }
     return field.fail("must be a number, or the name of a file in the program's directory, not '\(text.shown())'")

@@ -9,11 +9,11 @@ extension TopologyReport {
       return ["  and any other file beside the topology; for sites or a sandbox, give the program its own directory"]
     }
     do {
-      let others = try SealedProgram(of: files, in: topology, at: path).names.filter {
-        !files.flatMap(\.source.mainNames).contains($0)
-      }
+      let program = try SealedProgram(of: files, in: topology, at: path)
+      let others = program.names.filter { !files.flatMap(\.source.mainNames).contains($0) }
       let more = others.count > maxCount ? " and \(others.count - maxCount) more" : ""
-      return others.isEmpty ? [] : ["  and in its directory: \(others.prefix(maxCount).joined(separator: ", "))\(more)"]
+      let list = "  and in its directory: \(others.prefix(maxCount).joined(separator: ", "))\(more)"
+      return (others.isEmpty ? [] : [list]) + program.lookAlikeWarnings.map { "  warning: \($0)" }
     } catch {
       return ["  warning: sites would refuse this, since \(error)"]
     }

@@ -37,7 +37,7 @@ def install(module: str) -> str:
     packaged = {"numpy": "python3-numpy", "torch": "python3-torch"}.get(module)
     if not packaged:
         # It may be the user's own module, and an attacker can publish a package with its name.
-        return f"put {module}.py beside the file that imports it, or install its package"
+        return f"move {module}.py and the file that imports it into a directory of their own, or install its package"
     pip = f"{sys.executable} -m pip install {module}"
     return f"apt-get install {packaged}, or {pip}" if sys.executable == "/usr/bin/python3" else pip
 
@@ -53,9 +53,6 @@ def advice_on_access(error: BaseException) -> str:
             ". Its sandbox has no network, and only the working directory is writable. Grant files, such as a model "
             "that you have downloaded, with --allow-path PATH; see also --allow-variable NAME and --allow-network"
         )
-    # All pods of `byzsgd manifests` have this variable.
-    if "BYZSGD_SECRET" in os.environ and isinstance(error, (OSError, ModuleNotFoundError)):
-        return "; if it is in the program's directory, and the pods may have it, add it to launch.files"
     if "BYZSGD_TRY" in os.environ and isinstance(error, FileNotFoundError):
         return "; if the file is in another directory, set worker.path with --data, or server.path with --test-data"
     return "; this environment variable is not set, and other hosts get only those in launch.environment" * is_variable

@@ -1,16 +1,18 @@
-"""Tells `Imports` where this process finds its modules."""
+"""Finds the files that a notebook's function imports, without executing them."""
 
 from __future__ import annotations
 
+import ast
+import glob
 import importlib.util
+import itertools
 import os
 import pkgutil
 import site
 import sys
 import sysconfig
+from collections.abc import Iterator
 from types import ModuleType
-
-from ._node.needs import Imports
 
 
 def imported_files(words: set[str]) -> list[str]:
@@ -26,19 +28,53 @@ def imported_files(words: set[str]) -> list[str]:
     def is_own(path: str) -> bool:
         return not os.path.realpath(path).startswith(installed)
 
-    imports = Imports(locate, follows=is_own)
+    files: set[str] = set()
     names = {word for word in words if word.count(".") <= 20 and all(map(str.isidentifier, word.split(".")))}
     seen: set[str] = set()
     while new := names - seen:
         seen |= new
         for name in new:
-            imports.add(imports.files_of(name))
+            pending = files_of(name)
+            while pending:
+                path = pending.pop()
+                if path not in files and path.endswith(".py") and is_own(path):
+                    pending += imports_in(path)
+                files.add(path)
             # A function has `from package import module` as two words.
             top, *rest = name.split(".")
             members = pkgutil.iter_modules([os.path.join(base, *rest) for base in locate(top)])
             names.update(f"{name}.{member.name}" for member in members if member.name in words)
-        names |= held_modules(set(filter(is_own, imports.files)))
-    return sorted(imports.files)
+        names |= held_modules(set(filter(is_own, files)))
+    return sorted(files)
+
+
+def imports_in(path: str) -> Iterator[str]:
+    """The files that the import statements of a Python file name."""
+    try:
+        with open(path, "rb") as file:
+            tree = ast.parse(file.read(), path)
+    except (OSError, SyntaxError, ValueError, RecursionError):
+        # A node reports that, if it uses the file.
+        return
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            for alias in node.names:
+                yield from files_of(alias.name)
+        elif isinstance(node, ast.ImportFrom):
+            package = os.path.normpath(os.path.join(path, *[".."] * node.level)) if node.level else None
+            for alias in node.names:
+                yield from files_of(f"{node.module}.{alias.name}" if node.module else alias.name, package)
+
+
+def files_of(module: str, package: str | None = None) -> list[str]:
+    """The files of a module and of its packages. A relative import has the directory of a `package`."""
+    top, *rest = module.split(".")
+    paths = []
+    for base in [os.path.join(package, top)] if package else locate(top):
+        for stem in itertools.accumulate([base, *rest], os.path.join):
+            for name in stem, f"{stem}/__init__":
+                paths += [f"{name}.py", f"{name}.pyc", *glob.glob(glob.escape(name) + ".*so")]
+    return list(filter(os.path.isfile, paths))
 
 
 def locate(name: str) -> list[str]:

@@ -59,7 +59,9 @@ extension RunLaunch {
         "\(RunDirectory.shown(topologyPath)) decides what the hosts get, and you have not launched the run here with "
           + "its hosts, keys, data directories and section launch; read it, and pass your own topology with --topology")
     }
-    return try checkingUsage(of: topologyPath) { try Upload(of: topology, over: shell, policy: policy) }
+    return try checkingUsage(of: topologyPath) {
+      try Upload(of: topology, at: topologyPath, over: shell, policy: policy)
+    }
   }
 
   /// A launch whose hosts have had their preflight.

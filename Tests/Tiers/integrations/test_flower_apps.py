@@ -345,9 +345,8 @@ def test_hosts_get_the_app_over_ssh(project):
     nodes = "--host", "127.0.0.1", "--servers", "1", "--port", free_port()
     project.byzsgd("init", *nodes, "--model", "app", "--output", "run.yaml")
     project.byzsgd("keys", "run.yaml")
-    printed = project.run("launch", "--over", "ssh", "--ssh", ssh, "--set", "launch.files=[trial/with_arrays.py]")
+    printed = project.run("launch", "--over", "ssh", "--ssh", ssh)
     assert "app/trial/data.py" in printed
-    assert "with_torch.py" not in printed
     assert project.summary()["workers"][0]["validation"]["accuracy"] > 0.9
 
 

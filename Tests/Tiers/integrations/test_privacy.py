@@ -501,8 +501,11 @@ def test_a_site_with_a_limit_sends_hosts_no_data(site):
     )
     launch = "launch hosts.yaml --over ssh --dry-run"
     assert "patients.csv" not in site(launch)
-    refusal = site(f"{launch} --set launch.files=[patients.csv]", succeeds=False)
-    assert re.search("only Python files.*patients.csv", refusal, re.S)
+    Path("code").mkdir()
+    for name in "program.py", "patients.csv":
+        Path("code", name).write_text(Path(name).read_text())
+    refusal = site(f"{launch} --set model.python=code/program.py", succeeds=False)
+    assert re.search("patients.csv.*only Python files", refusal, re.S)
 
 
 def test_the_guide(tmp_path):

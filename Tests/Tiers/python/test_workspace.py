@@ -15,12 +15,12 @@ def enter(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(os, "environ", {})
 
-    def enter(files, data="data", output="output"):
+    def enter(files, data="data", output="output", is_sealed=False):
         for name, text in {"app/app.py": "code", **files}.items():
             (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / name).write_text(text)
         (tmp_path / output).mkdir(exist_ok=True)
-        order = {"max_megabytes": 1, "is_sealed": False, "output": tmp_path / output, "data": tmp_path / data}
+        order = {"max_megabytes": 1, "is_sealed": is_sealed, "output": tmp_path / output, "data": tmp_path / data}
         workspace.enter(f"{tmp_path}/app/app.py", order)
         found = (Path(parent, name) for parent, _, names in os.walk(".", followlinks=True) for name in names)
         return set(map(str, found)) - {workspace.VERSIONS}
@@ -29,10 +29,15 @@ def enter(tmp_path, monkeypatch):
 
 
 def test_keys_runs_and_environments_are_neither_copied_nor_linked(enter):
-    foreign = "keys/worker-0.secret", "old/nodes/worker-0/log.txt", "env/pyvenv.cfg", ".git/config"
+    foreign = "keys/worker-0.secret", "old/nodes/worker-0/log.txt", "env/pyvenv.cfg", ".git/config", ".a/CACHEDIR.TAG"
     files = {f"{directory}/{name}": "" for directory in ("app", "data") for name in foreign}
     assert enter({**files, "data/patients.csv": "", "data/signal.py": ""}) == {"app.py", "patients.csv"}
     assert Path("patients.csv").is_symlink()
+
+
+@pytest.mark.parametrize("is_sealed", [False, True])
+def test_hidden_files_of_the_program_are_copied(enter, is_sealed):
+    assert enter({"app/.config/scale": "2", "data/.env": ""}, is_sealed=is_sealed) == {"app.py", ".config/scale"}
 
 
 def test_the_advice_for_a_large_app_works(enter):

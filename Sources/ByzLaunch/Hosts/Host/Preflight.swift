@@ -42,14 +42,14 @@ package struct Preflight {
       topology.nodes[node].flatMap { $0.bind ?? $0.address }.flatMap(busyPort)
     }
     do {
-      let choice = try order.python?.choose(in: ProcessInfo.processInfo.environment)
-      if let choice { setenv("BYZSGD_PYTHON", choice.python, 1) }
-      report.python = choice?.python
+      report.python = try order.python?.choose()
+      if let python = report.python { setenv("BYZSGD_PYTHON", python, 1) }
       try JSON.write(report, to: hostDirectory.preflightReport)
       let errors =
         Self.problemsOfCode(for: order.nodes, in: topology)
         + Self.errors(of: order.nodes, in: topology, isResuming: order.policy.isResuming)
-      report.problems += explained(errors, missing: choice?.missing ?? [], order)
+      // The user knows the files by their paths on the launcher's host.
+      report.problems += errors.map { $0.replacing(hostDirectory.files, with: "") }
     } catch {
       report.problems.append("\(error)")
     }
@@ -112,30 +112,6 @@ package struct Preflight {
       }
     }
     return errors
-  }
-
-  /// `errors` with the paths of the launcher's host, and with what to do there.
-  ///
-  /// - Parameter missing: modules that Python lacks. Without an error, the program does not need them.
-  private func explained(_ errors: [String], missing: [String], _ order: HostOrder) -> [String] {
-    var modules = errors.isEmpty ? [] : missing
-    let others = errors.compactMap { error -> String? in
-      if let module = error.firstMatch(of: #/lacks the module ([^\s:]+)/#).map({ String($0.1) }) {
-        if !modules.contains(module) { modules.append(module) }
-        return nil
-      }
-      let isVariable = error.contains(#/KeyError: '[A-Z][A-Z0-9_]+'/#)
-      return error.replacing(hostDirectory.files, with: "")
-        + (isVariable ? "; if that is an environment variable, add it to launch.environment" : "")
-    }
-    guard !modules.isEmpty else { return others }
-    let advice =
-      order.python?.named == nil
-      ? "and no other Python was found that has" : "although launch.python names it; it needs"
-    return [
-      "Python lacks \(modules.count == 1 ? "the module" : "the modules") \(modules.joined(separator: ", ")), "
-        + "\(advice) \(modules.count == 1 ? "it" : "them all")"
-    ] + others
   }
 
   /// The port of `address` if another program listens there.

@@ -5,48 +5,30 @@ import ByzText
 import Foundation
 
 extension PythonSearch {
-  /// Virtual, conda and pyenv environments, as patterns of their directories.
-  private static let environments = [
-    "~/.venv", "~/*env*", "~/*/.venv", "~/*/venv", "~/.virtualenvs/*", "~/.venvs/*", "~/*envs/*", "~/*conda*",
-    "~/*forge*", "~/*conda*/envs/*", "~/*forge*/envs/*", "~/*mamba*/envs/*", "~/.conda/envs/*", "~/.pyenv/versions/*",
-    "/opt/*env*", "/opt/*conda*", "/opt/*conda*/envs/*", "/usr/local", "/usr",
-  ]
+  /// The Pythons that the variables of this process name, followed by those in its PATH.
+  static var local: [String] { active + inPath }
 
-  /// The first Python that has all modules, or else the first that lacks the fewest. `laterModules` count
-  /// last, since the program may never import them.
-  ///
-  /// - Throws: if no Python can be started.
-  func choose(in variables: [String: String]) throws -> (python: String, missing: [String]) {
-    let home = variables["HOME"] ?? NSHomeDirectory()
-    func expanded(_ path: String) -> String { path.hasPrefix("~/") ? home + path.dropFirst() : path }
-    let all = modules + laterModules
-    if let python = named.map(expanded) {
-      do { return (python, try PythonNeeds.missing(all, in: python)) } catch {
-        throw Failure(description: "launch.python: \(error)")
-      }
-    }
-    func rank(_ missing: [String]) -> (Int, Int) { (missing.count(where: modules.contains), missing.count) }
-    let listed = (try? String(contentsOfFile: "\(home)/.conda/environments.txt", encoding: .utf8)) ?? ""
-    let active =
-      [variables["BYZSGD_PYTHON"]].compactMap(\.self)
+  private static var active: [String] {
+    let variables = ProcessInfo.processInfo.environment
+    return [variables["BYZSGD_PYTHON"]].compactMap(\.self)
       + ["VIRTUAL_ENV", "CONDA_PREFIX"].compactMap { variables[$0].map { "\($0)/bin/python3" } }
-    let inPath = (variables["PATH"] ?? "").split(separator: ":").filter { String($0).isAbsolutePath }.map {
-      "\($0)/python3"
+  }
+
+  private static var inPath: [String] {
+    let directories = (ProcessInfo.processInfo.environment["PATH"] ?? "").split(separator: ":")
+    return directories.map { "\($0)/python3" }.filter { $0.isAbsolutePath && access($0, X_OK) == 0 }
+  }
+
+  /// The Python that the topology names, or else the first that can run the package `byzsgd`.
+  func choose() throws(Failure) -> String {
+    if let named {
+      let python = named.hasPrefix("~/") ? homeDirectory + named.dropFirst() : named
+      if PythonInstallation.isSufficient(python) { return python }
+      throw Failure(description: "launch.python: \(python) is missing, or is not Python 3.9 or later with NumPy")
     }
-    let others = listed.split(separator: "\n").map(String.init) + Self.environments.flatMap { paths(expanded($0)) }
-    var best: (python: String, missing: [String])?
-    var seen = Set<String>()
-    for python in active + [ofLauncher] + inPath + others.map({ "\($0)/bin/python3" })
-    where seen.insert(python).inserted && (active.contains(python) || inPath.contains(python) || isTrusted(python)) {
-      guard !python.contains("/") || access(python, X_OK) == 0, let missing = try? PythonNeeds.missing(all, in: python)
-      else { continue }
-      if missing.isEmpty { return (python, []) }
-      if best.map({ rank(missing) < rank($0.missing) }) ?? true { best = (python, missing) }
-    }
-    guard let best else {
-      throw Failure(description: "no Python 3.9 or later was found; install one, or name its path in launch.python")
-    }
-    return best
+    let candidates = Self.active + [ofLauncher].compactMap(\.self).filter(isTrusted) + Self.inPath
+    if let python = candidates.first(where: PythonInstallation.isSufficient) { return python }
+    throw Failure(description: "found no Python 3.9 or later with NumPy; install one, or name it in launch.python")
   }
 
   /// Whether `python` and all directories above it belong to this user or to root.
@@ -56,12 +38,5 @@ extension PythonSearch {
       var status = stat()
       return stat("/" + parts[...last].joined(separator: "/"), &status) == 0 && [0, geteuid()].contains(status.st_uid)
     }
-  }
-
-  private func paths(_ pattern: String) -> [String] {
-    var found = glob_t()
-    defer { globfree(&found) }
-    guard glob(pattern, 0, nil, &found) == 0 else { return [] }
-    return (0..<Int(found.gl_pathc)).compactMap { found.gl_pathv[$0].map { String(cString: $0) } }
   }
 }

@@ -6,11 +6,8 @@ package struct PreflightResults: CustomStringConvertible {
   private var reports: [(host: RemoteHost, report: PreflightReport)] = []
   /// The hosts without a result, and why.
   private(set) var unreachable: [(host: RemoteHost, reason: String)] = []
-  /// Lines below the table, each once.
-  private var advice: [String] = []
 
-  /// - Parameter advise: what to do about the problems of a host; nil if they say it themselves.
-  init(of contacts: [HostContact], advise: ([String]) -> String?) {
+  init(of contacts: [HostContact]) {
     for contact in contacts {
       if let report = contact.connection?.status?.preflight {
         reports.append((contact.host, report))
@@ -22,8 +19,6 @@ package struct PreflightResults: CustomStringConvertible {
         unreachable.append((contact.host, line ?? "it has sent no result"))
       }
     }
-    let problems = Set(reports.map(\.report.shownProblems))
-    advice = Set(problems.compactMap(advise)).sorted()
   }
 
   package var hasProblems: Bool { reports.contains { !$0.report.allProblems.isEmpty } }
@@ -34,7 +29,7 @@ package struct PreflightResults: CustomStringConvertible {
   /// Whether the table says more than that all is well.
   package var isNotable: Bool { hasProblems || reports.contains { $0.report.python != nil } }
 
-  /// A table with a row for each host, and one for each further problem. Advice follows it.
+  /// A table with a row for each host, and one for each further problem.
   package var description: String {
     let hasPython = reports.contains { $0.report.python != nil }
     var rows = [["host", hasPython ? "Python" : "", "state"]]
@@ -47,7 +42,7 @@ package struct PreflightResults: CustomStringConvertible {
       }
     }
     rows += unreachable.map { [$0.host.name, "", "unreachable: \($0.reason)"] }
-    return (TextTable(rows).lines + advice).joined(separator: "\n")
+    return TextTable(rows).lines.joined(separator: "\n")
   }
 }
 

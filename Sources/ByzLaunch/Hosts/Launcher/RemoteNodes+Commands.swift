@@ -19,7 +19,7 @@ extension RemoteNodes {
     }
     pursue(.checked)
     let isComplete = settle("checking the hosts") { interruption.isRaised }
-    let results = PreflightResults(of: Array(contacts.prefix(record.hosts.count)), advise: advice(on:))
+    let results = PreflightResults(of: Array(contacts.prefix(record.hosts.count)))
     if removesFailed && (results.hasProblems || !isComplete) {
       pursue(.removed)
       settleUnlessInterrupted("removing the run")
@@ -78,14 +78,7 @@ extension RemoteNodes {
   }
 
   private func makeLauncher() -> Launcher {
-    Launcher(
-      topology, directory: directory, nodeGroup: self, display: display, launchedAt: record.launchedAt,
-      advise: advice(on:))
-  }
-
-  /// The hosts of a Slurm cluster share the program's directory, so `launch.files` would not help them.
-  private func advice(on errors: [String]) -> String? {
-    record.shell == .ssh ? Upload.adviceOnUnsentFiles(namedIn: errors, of: topology) : nil
+    Launcher(topology, directory: directory, nodeGroup: self, display: display, launchedAt: record.launchedAt)
   }
 
   private func checkLaunch() throws {

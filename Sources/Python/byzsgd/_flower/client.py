@@ -19,7 +19,6 @@ from .._files import open_within
 from .._node.bridge import Bridge
 from .._node.messages import GradientRequest
 from .._node.metrics import measurement
-from .._node.needs import INITIAL_PARAMETERS
 from .._node.state_files import save_state, saved_states
 from .app import App
 from .arrays import Arrays, only_arrays, record_of, with_arrays
@@ -28,6 +27,8 @@ from .isolation import seed_libraries
 from .metrics import count_as_one, count_examples, loss_observer, validation_in
 from .node import Node
 
+# The file of an app that replaces the result of its client's `get_parameters`.
+INITIAL_PARAMETERS = "initial_parameters.npz"
 # Protocol Buffers can have no more.
 MAX_STATE_BYTES = 2**31
 # Marks the records of the last reply in a saved state.

@@ -7,6 +7,7 @@ import difflib
 import functools
 import importlib
 import os
+import re
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -14,10 +15,27 @@ from typing import Any
 from flwr.clientapp import ClientApp
 
 from .._errors import ProgramError, some, warn
-from .._node.needs import component_modules, read_toml
 from .app import App, Result
-from .settings import Settings
+from .settings import Settings, read_toml
 from .site import Site
+
+
+def component_modules(project: str) -> dict[str, str]:
+    """The modules of the `serverapp` and the `clientapp` that the text of a Flower app's `pyproject.toml` names.
+
+    Raises a ValueError if it names none.
+    """
+    table: Any = read_toml(project)
+    for key in "tool", "flwr", "app", "components":
+        table = table.get(key) if isinstance(table, dict) else None
+    modules = {}
+    for component in "serverapp", "clientapp":
+        reference = table.get(component) if isinstance(table, dict) else None
+        match = re.fullmatch(r"(\w+(?:\.\w+)*):[\w.]+", reference) if isinstance(reference, str) else None
+        if not match:
+            raise ValueError(f'a Flower app needs {component} = "MODULE:OBJECT" in [tool.flwr.app.components]')
+        modules[component] = match[1]
+    return modules
 
 
 class Project(App):

@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._errors import ProgramError
-from .._node.needs import read_toml
 from .._node.secret import site_secret
 from .._node.state_files import saved_states
 
@@ -59,3 +58,13 @@ def pairs(texts: list[str]) -> Iterator[tuple[str, Any]]:
             yield from ((key, read_toml(f"value = {value}")["value"]) for key, value in _PAIR.findall(text))
         except ValueError:
             raise ProgramError(f"""{text!r} must be pairs with texts in quotes, as in 'lr=0.1 name="a b"'""") from None
+
+
+def read_toml(text: str) -> dict[str, Any]:
+    """Raises a ValueError if the text is invalid."""
+    if sys.version_info >= (3, 11):
+        import tomllib
+    else:
+        # Flower depends on it.
+        import tomli as tomllib
+    return tomllib.loads(text)

@@ -41,7 +41,11 @@ def enter(program: str, order: dict[str, Any]) -> str:
     working = Path(order.get("output") or temporary_directory())
     data = order.get("data")
     links = data_links(Path(data), source) if data and os.path.isdir(data) else {}
-    files = list(files_to_copy(source, {working.resolve(), Path(data or working).resolve()}, order["max_megabytes"]))
+    if order["is_sealed"]:
+        files = sorted(path.relative_to(source) for path in source.rglob("*"))
+    else:
+        skipped = {working.resolve(), Path(data or working).resolve()}
+        files = list(files_to_copy(source, skipped, order["max_megabytes"]))
     if common := sorted({Path(file.parts[0]) for file in files} & set(links)):
         raise OSError(f"both {source} and the data directory {data} have {common[0]}: rename or remove one of the two")
     remove_links_and_modules(working, files)
@@ -71,8 +75,9 @@ def temporary_directory() -> str:
 
 
 def is_foreign(directory: Path) -> bool:
-    """Whether a directory is hidden, or has an environment, keys or runs."""
-    if directory.name.startswith(".") or directory.name == "__pycache__":
+    """Whether a directory belongs to a tool, or has an environment, keys or runs."""
+    is_cache = directory.name.startswith(".") and os.path.exists(directory / "CACHEDIR.TAG")
+    if is_cache or directory.name in (".git", "__pycache__"):
         return True
     if directory.name == "runs":
         return any(directory.rglob("topology.yaml")) or any(directory.glob("*/nodes"))
@@ -87,7 +92,8 @@ def data_links(data: Path, source: Path) -> dict[Path, Path]:
     links = {}
     for entry in data.iterdir():
         is_code = entry.name.endswith((*MODULE_SUFFIXES, *PROJECT_FILES)) or os.path.exists(entry / "__init__.py")
-        if not (is_code or entry.suffix == ".secret" or is_foreign(entry) or source.resolve().is_relative_to(entry)):
+        is_private = entry.name.startswith(".") or entry.suffix == ".secret"
+        if not (is_code or is_private or is_foreign(entry) or source.resolve().is_relative_to(entry)):
             links[Path(entry.name)] = entry
     places = [entry.relative_to(source) for entry in source.iterdir() if entry.resolve() == data]
     if data.is_relative_to(source.resolve()):
@@ -96,7 +102,7 @@ def data_links(data: Path, source: Path) -> dict[Path, Path]:
 
 
 def files_to_copy(source: Path, skipped: set[Path], max_megabytes: int) -> Iterator[Path]:
-    """The relative paths of the program's files and directories, without the directories in `skipped`."""
+    """The relative paths of the files and directories of the user's own app, without those in `skipped`."""
     size = 0
     for parent, directories, names in os.walk(source, followlinks=True):
         here = Path(parent)

@@ -49,9 +49,6 @@ struct ManifestsCommand: Command {
   @Option(help: ArgumentHelp("The directory of the data in the image, for nodes without a claim.", valueName: "path"))
   var data: String?
 
-  @Option(name: .customLong("file"), help: "An extra file to put beside the program. Repeatable.", completion: .file())
-  var files: [String] = []
-
   @Option(help: "The storage class of the nodes' claims. Default: that of the cluster.")
   var storageClass: String?
 
@@ -82,7 +79,6 @@ struct ManifestsCommand: Command {
     let nodes = try checkingUsage(of: path) { try described.nodes(ofSite: site) }
     let admission = try Admission(path, code.sandbox, site: site, keys: keys)
     settings.terms = try admission.termsForPods(of: described, for: nodes, by: consent)
-    try require(files.isEmpty || settings.terms == nil, "--file: a site's pods get exactly the files of its terms")
     // The digest, which partners compare, does not cover faults.
     let attacking = nodes.filter { site != nil && overrides.faults.isEmpty && described.faults[$0] != nil }
     try require(
@@ -91,6 +87,12 @@ struct ManifestsCommand: Command {
         + "these faults, or confirm a test with --fault")
     try checkingUsage { try Ledger.admit(described.training.privacy) }
     let topology = try checkingUsage { try consent.permit(described, for: nodes, from: path) }
+    settings.programs = try checkingUsage(of: path) {
+      if let sealed = settings.terms?.program { return [try ProgramFiles(directory: sealed.copy, in: topology)] }
+      let programs = try ProgramFiles.read(topology.code(of: nodes), in: topology, at: path)
+      for program in programs { try program.checkSending() }
+      return programs
+    }
     let manifests = try checkingUsage(of: path) { try Manifests(topology, site: site, settings) }
     if claims { return try finish(printing: manifests.claimsYAML()) }
     for line in topology.argumentLines(of: nodes) + topology.warnings.map({ "warning: \($0)" }) { note(line) }
@@ -112,7 +114,6 @@ struct ManifestsCommand: Command {
     try require(cpus ?? 1 > 0 && gpus >= 0, "--cpus must be at least 1, and --gpus at least 0")
     settings.processors = cpus
     settings.gpus = gpus
-    settings.files = files.map(RunDirectory.absolute)
     for text in dataClaims {
       let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
       let node = try parts.dropLast().first.map {

@@ -61,13 +61,6 @@ extension EvaluateCommand {
     admission.namedPaths = [dataPath, topology.initialModel].compactMap(\.self)
     try admission.confine(
       honest, for: topology.quorums.workerIDs, reading: programData(in: honest, of: ownNodes(in: honest)))
-    // A user who evaluates a file has often received its program, and may not have asked for a sandbox.
-    for module in try honest.model.python.map({ try PythonNeeds.modules(of: $0.source) }) ?? []
-    where module.hasSuffix(".py") {
-      try checkingUsage(of: "\(module) can hide code from a reader") {
-        try HiddenCode.check(fileAt: module, isStrict: false)
-      }
-    }
     announceArguments(of: [topology], at: \.quorums.workerIDs)
     return try topology.computing(with: honest.model(of: nil).described(seed: seed))
   }

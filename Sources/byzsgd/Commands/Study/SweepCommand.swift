@@ -67,10 +67,12 @@ struct SweepCommand: Command {
     try require((1...1000).contains(jobs), "--jobs must be from 1 to 1000")
     try require(directory?.isEmpty != true, "--directory is empty; name a directory")
     let path = RunDirectory.absolute(directory ?? "runs/\(grid.name)-sweep")
-    let sweep = try Sweep(
-      combinations, besides: others, of: grid, as: kind, jobs: jobs, keepsNodes: keep, format: format,
-      directory: checkingUsage { try SweepDirectory(path: path) }, executable: runningProgram(),
-      display: Display(isQuiet: quiet))
+    let sweep = try checkingUsage {
+      try Sweep(
+        combinations, besides: others, of: grid, as: kind, jobs: jobs, keepsNodes: keep, format: format,
+        directory: SweepDirectory(path: path), executable: runningProgram(),
+        display: Display(isQuiet: quiet))
+    }
     try checkingUsage { try sweep.checkPrograms() }
     return try sweep.run()
   }

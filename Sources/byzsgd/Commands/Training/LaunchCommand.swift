@@ -14,7 +14,7 @@ struct LaunchCommand: Command {
         byzsgd launch topologies/mnist.yaml --run-directory runs/first
 
       With --over ssh, each node runs on the host that the topology names. ssh must work without a password. The hosts \
-      receive byzsgd, your Python files, the modules that these import, and the topology's launch.files; other data \
+      receive byzsgd, and your program: one file if it lies beside the topology, or else its whole directory. Data \
       must already be there. Each host stores the run in ~/byzsgd-runs, and keeps its nodes' secret keys there until \
       the nodes end. The nodes continue if the connection is lost or this command is killed. To stop them, press \
       Ctrl-C or use byzsgd follow --stop.
