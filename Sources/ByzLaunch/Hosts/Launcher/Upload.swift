@@ -20,6 +20,8 @@ package struct Upload {
   /// Whether files are copied. The hosts of a Slurm cluster share them.
   private let isCopied: Bool
   private let files: [(path: String, bytes: Int, frames: [Data])]
+  /// Whether a Python file is sent without its directory.
+  private let hasSingleFile: Bool
 
   private static let pieceSize = 1 << 20
 
@@ -37,6 +39,7 @@ package struct Upload {
       throw Failure(description: "launch.environment: \(unset) is not set here; export it, or leave it out")
     }
     let programs = try isCopied ? ProgramFiles.read(topology.code(), in: topology, at: path) : []
+    hasSingleFile = !programs.allSatisfy(\.isWholeDirectory)
     files = try programs.flatMap { program in
       try program.checkSending()
       return try program.files.map { file in
@@ -80,6 +83,7 @@ package struct Upload {
     let list =
       "the hosts get \(files.count) file\(files.count == 1 ? "" : "s") (\(size(bytes))):\n"
       + table(atMost: maxCount)
+      + (hasSingleFile ? "\ncode beside a topology is sent alone; to send more, give it a directory of its own" : "")
     let variables = "the hosts get the values of \(environment.keys.sorted().joined(separator: ", "))"
     let parts = (files.isEmpty ? [] : [list]) + (environment.isEmpty ? [] : [variables])
     return parts.isEmpty ? nil : parts.joined(separator: "\n")

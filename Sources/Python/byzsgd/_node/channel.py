@@ -6,18 +6,11 @@ import io
 import json
 import os
 import socket
-import struct
 from typing import Any
 
 # The fields of a request that can be files, in the order in which their descriptors precede it.
 FILE_FIELDS = "parameters", "result"
 ATTACHED = "attached"
-
-
-def is_same_user(connection: socket.socket) -> bool:
-    """Whether the peer has this process's user. All users can reach a socket that has no file."""
-    _, user, _ = struct.unpack("iII", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
-    return user == os.geteuid()
 
 
 class Channel:

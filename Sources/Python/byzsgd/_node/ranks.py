@@ -11,11 +11,12 @@ import os
 import secrets
 import select
 import socket
+import struct
 import subprocess
 import sys
 from typing import Any
 
-from .channel import Channel, is_same_user
+from .channel import Channel
 
 RELAY = "BYZSGD_RELAY"
 
@@ -120,3 +121,9 @@ class Relay:
         if len({"left" in answer for answer in answers.values()}) > 1:
             return {"error": "only some ranks have ended their loops: all must take the same steps"}
         return answers[0]
+
+
+def is_same_user(connection: socket.socket) -> bool:
+    """Whether the peer has this process's user. All users can reach a socket that has no file."""
+    _, user, _ = struct.unpack("iII", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+    return user == os.geteuid()
