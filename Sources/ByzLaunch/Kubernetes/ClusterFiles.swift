@@ -68,8 +68,7 @@ package final class ClusterFiles {
     // Status 1 says that a running node has changed a file.
     let script = #"tar "$@"; [ $? -le 1 ]"#
     let packing = ["--create", "--ignore-failed-read", "--warning=none"] + excluded
-    // The list comes first, so that the copies of growing files have at least the lengths that it names.
-    let source = ["--directory=\(Pod.runDirectory)/nodes/\(node)", "./\(NodeFile.list.name)", "."]
+    let source = ["--directory=\(Pod.runDirectory)/nodes/\(node)", "."]
     // No kind has more files than the proofs against all nodes, or than a few checkpoints beside the best models.
     let files = topology.settings.keptBestModels + 8
     let limit = NodeFile.all.filter { !withheld.contains($0.name) }

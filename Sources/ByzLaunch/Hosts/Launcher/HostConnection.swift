@@ -87,7 +87,7 @@ final class HostConnection {
   func apply(_ desired: DesiredHostState) {
     // Small files that are replaced as a whole are sent again: another version may have the same length.
     let lengths = files.lengths.filter { key, _ in
-      ![NodeFile.summary, .list, .heartbeat, .exitStatus].contains { key.hasSuffix("/\($0.name)") }
+      ![NodeFile.summary, .heartbeat, .exitStatus].contains { key.hasSuffix("/\($0.name)") }
     }
     send(.apply(desired, nodes: host.nodes.map(\.description), lengths: lengths))
   }
