@@ -48,6 +48,11 @@ private func outcome(of requirements: [String], for result: Validation) throws -
     }
   }
 
+  @Test func untrainedLocalLayersFailNoRequirement() throws {
+    let judgement = try Requirement("accuracy>=0.9").judge(classifier([1, 0]), ClassNames(), hasUntrainedLayers: true)
+    #expect(judgement.outcome == .undecided)
+  }
+
   @Test func oneInfiniteLossFailsAnyBound() throws {
     var global = classifier([0.9, 0.9])
     global.sample?.overflows = 1

@@ -61,14 +61,23 @@ import Testing
     #expect(evaluation.output.contains(#/"outcome" ?: ?"failed"/#))
   }
 
-  @Test func recordedResultsNeverStandForOtherData() throws {
+  @Test func recordedResultsCountOnlyOnRequest() throws {
     let command = ["evaluate", run, "--site", "many", "--require", "loss<2"]
-    let recorded = try Running(command).wait()
+    #expect(try Running(command).wait().errors.contains("name the Python program"))
+    let recorded = try Running(command + ["--recorded"]).wait()
     #expect(recorded.output.ranges(of: "requirement loss<2: met").count == 2, "\(recorded)")
     try root.makeDirectory("shifted")
-    #expect(try Running(command + ["--data", root["shifted"]]).wait().status == 64)
-    let shifted = try Running(command + [program, "--data", root["shifted"]]).wait()
-    #expect(shifted.output.ranges(of: "requirement loss<2: failed").count == 2, "\(shifted)")
+    let shifted = command + ["--data", root["shifted"]]
+    #expect(try Running(shifted + ["--recorded"]).wait().errors.contains("--recorded only reads"))
+    #expect(try Running(shifted + [program]).wait().errors.contains("name it with --node"))
+    #expect(try Running(shifted + [program, "--node", "worker-1"]).wait().status == 5)
+  }
+
+  @Test func aSiteDoesNotJudgeAnUnfinishedRun() throws {
+    let longer = try root.write(Self.topology.replacing("steps: 20", with: "steps: 30"), to: "longer.yaml")
+    try FileManager.default.removeItem(atPath: "\(run)/nodes/worker-2/summary.json")
+    let result = try Program.run("evaluate", run, "--site", "few", "--topology", longer, "--require", "loss<99")
+    #expect(result.errors.contains("--require needs the final model"), "\(result)")
   }
 
   @Test func aCopyOfOneSitesClusterIsThatSitesRun() throws {
@@ -88,7 +97,7 @@ import Testing
     try #require(copied.status == 0, "\(copied)")
     #expect(!FileManager.default.fileExists(atPath: root["own/nodes/worker-2/program-state"]))
     #expect(try Program.run("export", root["own"], model).output.contains("the view of site few"))
-    #expect(try Program.run("evaluate", root["own"], "--require", "loss<1").status == 5)
+    #expect(try Program.run("evaluate", root["own"], "--recorded", "--require", "loss<1").status == 5)
   }
 
   @Test func trainingAloneIsShownAndNotJudged() throws {

@@ -55,13 +55,14 @@ package struct Requirement: Sendable {
   }
 
   /// With `recall[*]`, the class with the worst outcome decides.
-  package func judge(_ result: Validation, _ names: ClassNames) -> Judgement {
+  package func judge(_ result: Validation, _ names: ClassNames, hasUntrainedLayers: Bool = false) -> Judgement {
     let judgements = estimates(in: result, names).map { name, estimate in
       guard let estimate else { return judgement(.undecided, "there is no \(name)") }
       let range = estimate.interval ?? estimate.value...estimate.value
       let measured = "the \(name) is \(estimate.text)"
       return switch [range.lowerBound, range.upperBound].count(where: holds) {
       case 2: judgement(.met, measured)
+      case 0 where hasUntrainedLayers: judgement(.undecided, "\(measured), but the local layers are untrained")
       case 0: judgement(.failed, measured)
       default: judgement(.undecided, "\(measured), so more examples are needed")
       }

@@ -64,7 +64,9 @@ extension RunDirectory {
       throw failure("\(node) still runs; wait until it has ended, or stop it if it has missed the end of the run")
     }
     if let node = nodes.first(where: { hasResultOfOtherTopology($0, than: topology) }) {
-      throw failure("\(node) has completed a run of another topology; name the one that it ran with --topology")
+      throw failure(
+        "\(node) has completed a run of another topology; pass --topology with a file that has what it ran, "
+          + "including any values of --set")
     }
   }
 

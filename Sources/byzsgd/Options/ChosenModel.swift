@@ -17,6 +17,8 @@ struct ChosenModel {
   /// The node of `--node`, or else those of `site`; nil for the median of all servers.
   var trustedNodes: [NodeID]?
 
+  var trustedWorkers: [NodeID] { trustedNodes?.filter { $0.role == .worker } ?? [] }
+
   /// The run's Python model with the program that the user has named, as `node` runs it.
   ///
   /// - Throws: `UsageFailure` if there is none, if the site has agreed to another program, or if this model was trained
@@ -30,7 +32,7 @@ struct ChosenModel {
     let program = ProgramSource(named: RunDirectory.absolute(path))
     let wanted = own.isFlowerApp ? "the directory of its Flower app" : "the file of its Python program"
     try require(program.isFlowerApp == own.isFlowerApp, "\(path): this run needs \(wanted)")
-    announceArguments(of: [topology]) { _ in node.map { [$0] } ?? [] }
+    announceArguments(of: [topology]) { trustedNodes ?? [$0.quorums.workerIDs[0]] }
     // Only the program runs, but a site's terms also cover a Python rule beside it.
     let named = topology.with { $0.faults = [:] }.movingCode {
       $0 == own.source ? program.path : "\(program.directory)/\($0.name)"

@@ -311,7 +311,7 @@ def test_a_site_compares_the_apps_files_and_judges_the_model(project):
     assert "rounds=4" in project.run("launch", "--site", "alpha", *changed, status=64)
     project.run("launch", "--site", "alpha")
     assert "training alone" in project.byzsgd("evaluate", "run", "app", "--compare-alone")
-    project.byzsgd("evaluate", "run", "--require", "accuracy>=0.8")
+    project.byzsgd("evaluate", "run", "--recorded", "--require", "accuracy>=0.8")
     assert project.rounds() == [1, 2, 3]
 
 

@@ -308,11 +308,11 @@ def test_vectors_on_the_disk_reach_the_sandbox(site):
 
 def test_only_requirements_judge_a_model(site):
     site.launch()
-    assert re.search("recall of class 10 +0.000", site("evaluate run"))
-    assert "recall of class 32 is 0.000" in site("evaluate run --require recall[32]>=0.5", 5)
-    assert "more examples are needed" in site("evaluate run --require recall[3]>=0.9", 6)
-    assert "recall[3]>=0.5: met" in site("evaluate run --require recall[3]>=0.5")
-    assert "from 0 to 1" in site("evaluate run --require accuracy>=90", 64)
+    assert re.search("recall of class 10 +0.000", site("evaluate run --recorded"))
+    assert "recall of class 32 is 0.000" in site("evaluate run --recorded --require recall[32]>=0.5", 5)
+    assert "more examples are needed" in site("evaluate run --recorded --require recall[3]>=0.9", 6)
+    assert "recall[3]>=0.5: met" in site("evaluate run --recorded --require recall[3]>=0.5")
+    assert "from 0 to 1" in site("evaluate run --recorded --require accuracy>=90", 64)
     site("evaluate run program/model.py --require recall[*]>=0.5", 5)
 
 

@@ -28,11 +28,7 @@ struct EvaluateCommand: Command {
       A whole run is evaluated on the test data. One site's run, one node's model and an exported Python model are \
       evaluated on the validation data. If only one kind of data exists, it is used.
 
-      For one site's run, you can leave the program out to get what your workers measured of the final model:
-
-        byzsgd evaluate runs/joint --require 'recall[ill]>=0.8'
-
-      A program that you name there runs in its sandbox, and only under the terms that you compared with the other \
+      For one site's run, the program runs in its sandbox, and only under the terms that you compared with the other \
       sites. If you have started your site's nodes by hand, add --topology and --site.
 
       Exit status: 0 if the model was measured and meets all requirements, allowing for sampling error; 5 if it \
@@ -64,6 +60,9 @@ struct EvaluateCommand: Command {
   @Flag(help: "Repeat the training with only your site's workers, and measure that model, too.")
   var compareAlone = false
 
+  @Flag(help: "Measure nothing, and trust what your workers have recorded of the final model.")
+  var recorded = false
+
   @Flag(help: "Print the results as JSON.")
   var json = false
 
@@ -72,6 +71,9 @@ struct EvaluateCommand: Command {
 
   func perform() throws -> Int32 {
     try require(data.map(isDirectory) != false, "--data: there is no directory \(data ?? "")")
+    try require(
+      !recorded || !isFile && program == nil && data == nil && kind != .test && !compareAlone,
+      "--recorded only reads a run directory; leave out the program, --data, --test and --compare-alone")
     return try isFile ? evaluateFile() : evaluateRun()
   }
 
@@ -106,19 +108,29 @@ struct EvaluateCommand: Command {
       "--compare-alone needs one site's validation data; name the site with --site, and leave out --test")
     // Partners must not see how long a measurement takes, and it uses the state of the worker's program.
     if let site = found.site { try found.directory.checkEnded(found.topology.nodes(ofSite: site), in: found.topology) }
+    try require(
+      requirements.isEmpty || found.site == nil || choice.best || found.step == found.topology.training.steps,
+      "--require needs the final model, and your nodes have only that of step \(found.step); let them complete the run")
+    try require(
+      data == nil || kind == .test || found.trustedWorkers.count <= 1,
+      "--data replaces the data of one worker; name it with --node")
     let hash = found.topology.hash(ofModel: found.parameters)
     found.topology = withNamedData(found.topology)
-    let results = try Results(measurements: recordedMeasurements(of: found) ?? measure(found), modelHash: hash)
+    let measurements = try recorded ? recordedMeasurements(of: found) : measure(found)
+    let lacksState = !recorded && measurements.contains { $0.worker.map(found.directory.hasSavedState) != true }
+    let results = Results(
+      measurements: measurements, hasUntrainedLayers: found.topology.hasLocalLayers && lacksState, modelHash: hash)
     return try report(results, of: "step \(found.step)", in: found.topology, "\(found.origin)\nmodel hash: \(hash)\n")
   }
 
-  /// What the user's workers have measured of this model; nil unless that answers the command.
-  private func recordedMeasurements(of found: ChosenModel) -> [ModelMeasurement]? {
-    let workers = found.trustedNodes?.filter { $0.role == .worker } ?? []
-    guard program == nil, data == nil, kind != .test, !compareAlone,
-      let results = found.directory.finalValidations(of: found.parameters, by: workers, in: found.topology),
-      !results.isEmpty
-    else { return nil }
+  /// Whoever has sent a directory can forge these, so they are used only on request.
+  private func recordedMeasurements(of found: ChosenModel) throws -> [ModelMeasurement] {
+    let workers = found.trustedWorkers
+    let results = found.directory.finalValidations(of: found.parameters, by: workers, in: found.topology) ?? [:]
+    try require(
+      !results.isEmpty,
+      "--recorded needs workers of yours that have all ended with this model, and have validated it; name one with "
+        + "--node, or leave the option out")
     for worker in workers where results[worker] == nil { note("note: \(worker) has validated nothing") }
     return workers.compactMap { worker in results[worker].map { ModelMeasurement($0, on: .validation, of: worker) } }
   }
@@ -136,9 +148,6 @@ struct EvaluateCommand: Command {
       ownNodes: found.trustedNodes, directory: found.trustedNodes == nil ? nil : found.directory)
     // A site asks how good the model is on its own data.
     let measurements = try evaluator.measure(on: kinds(validationFirst: found.trustedNodes != nil))
-    if measurements.contains(where: { $0.worker.map(found.directory.hasSavedState) != true }) {
-      warnOfUntrainedLayers(in: topology)
-    }
     return try compareAlone ? evaluator.addingTrainingAlone(to: measurements, Display(isQuiet: json)) : measurements
   }
 
@@ -149,8 +158,8 @@ struct EvaluateCommand: Command {
       parameters: parameters, step: 0, topology: topology, dataPath: dataPath, ownNodes: own, directory: nil)
     let results = try Results(
       measurements: evaluator.measure(on: kinds(validationFirst: own != nil || topology.model.python != nil)),
+      hasUntrainedLayers: topology.hasLocalLayers && file.lacksLocalTensors,
       modelHash: file.modelHash(), hashOfAllTensors: file.hashOfAllTensors())
-    if file.lacksLocalTensors { warnOfUntrainedLayers(in: topology) }
     return try report(results, of: model, in: topology, file.text())
   }
 
@@ -158,16 +167,11 @@ struct EvaluateCommand: Command {
     kind.map { [$0] } ?? (validationFirst ? [.validation, .test] : [.test, .validation])
   }
 
-  private func warnOfUntrainedLayers(in topology: Topology) {
-    guard topology.hasLocalLayers else { return }
-    note(
-      "warning: the model was measured with untrained local layers. Evaluate a launched run with --node on the host of "
-        + "a worker that has validation data, or a file of byzsgd export RUN FILE PROGRAM --local")
-  }
-
   /// What `--json` prints. Documentation/guides/evaluation.md describes the fields.
   private struct Results: Encodable {
     var measurements: [ModelMeasurement]
+    /// Whether the model has local layers that were not loaded. They can explain any failure.
+    let hasUntrainedLayers: Bool
     let modelHash: String
     /// Only for a file with added tensors, for which `modelHash` does not vouch.
     var hashOfAllTensors: String?
@@ -180,10 +184,17 @@ struct EvaluateCommand: Command {
   /// - Parameter origin: the lines that describe the model.
   private func report(_ measured: Results, of subject: String, in topology: Topology, _ origin: String) throws -> Int32
   {
+    if measured.hasUntrainedLayers {
+      note(
+        "warning: the model was measured with untrained local layers. Evaluate a launched run with --node on the host "
+          + "of a worker that has validation data, or a file of byzsgd export RUN FILE PROGRAM --local")
+    }
     let names = ClassNames(in: topology)
     var results = measured
     for (index, measurement) in measured.measurements.enumerated() {
-      results.measurements[index].requirements = requirements.map { $0.judge(measurement.global, names) }
+      results.measurements[index].requirements = requirements.map {
+        $0.judge(measurement.global, names, hasUntrainedLayers: measured.hasUntrainedLayers)
+      }
     }
     results.outcome = .worst(of: results.measurements.flatMap(\.requirements).map(\.outcome))
     if json {
