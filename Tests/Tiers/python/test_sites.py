@@ -213,6 +213,12 @@ def leak(task):
     assert not [path for path in (site.path / "whole").rglob("*.*") if MARKER.encode() in path.read_bytes()]
 
 
+def test_a_proposed_program_is_refused_over_ssh_before_it_runs(site):
+    site.edit(", tensors: {w: [2]}", "")
+    site.propose(top="raise ValueError")
+    assert "--over runs only your own programs" in site("launch topology.yaml --over ssh --sandbox", 64)
+
+
 def test_a_server_outlives_its_evaluation_and_the_trial_finds_the_error(site):
     site.propose(each="task.server and float('age')")
     assert "could not convert string to float: 'age'" in site.trial(status=1)
