@@ -21,12 +21,10 @@ package final class IncrementalHash {
     crypto_generichash_update(OpaquePointer(state), start, UInt64(bytes.count))
   }
 
-  /// The hash of the bytes so far. More can be appended afterwards.
-  package var value: [UInt8] {
-    let copy = IncrementalHash()
-    copy.state.copyMemory(from: state, byteCount: Self.stateBytes)
+  /// Returns the hash. Nothing may be appended afterwards.
+  package func finish() -> [UInt8] {
     var hash = [UInt8](repeating: 0, count: Self.hashBytes)
-    withExtendedLifetime(copy) { _ = crypto_generichash_final(OpaquePointer(copy.state), &hash, Self.hashBytes) }
+    withExtendedLifetime(self) { _ = crypto_generichash_final(OpaquePointer(state), &hash, Self.hashBytes) }
     return hash
   }
 }

@@ -140,7 +140,7 @@ import Testing
     #expect(
       result.errors == "byzsgd: \(directory.path) is not a run directory: there is no topology.yaml in it. "
         + "Name the directory that the run was written to. If its nodes were started by hand, first run byzsgd "
-        + "collect TOPOLOGY DIRECTORY, or for the nodes of one site pass --topology TOPOLOGY --site SITE "
+        + "collect TOPOLOGY SITE=DIRECTORY, or for the nodes of one site pass --topology TOPOLOGY --site SITE "
         + "to byzsgd export or evaluate\n")
   }
 

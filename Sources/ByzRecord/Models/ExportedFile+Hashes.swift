@@ -45,7 +45,7 @@ extension ExportedFile {
       append("tensor", tensor.name.text, tensor.type.rawValue, "\(tensor.shape)")
       try appending(tensor.elements, hash)
     }
-    return Statement.Hash(hash.value)
+    return Statement.Hash(hash.finish())
   }
 
   /// Lines for a terminal: the file's columns and classes, the tensors that it lacks, and its hashes.

@@ -147,13 +147,9 @@ package final class UntrustedFile {
     deinit { munmap(UnsafeMutableRawPointer(mutating: bytes.baseAddress), bytes.count) }
   }
 
+  /// Copies at most `limit` bytes into a new file, even if this one grows meanwhile.
   package func copy(atMost limit: Int, to path: String) throws(ReadFailure) {
     guard size <= limit else { throw Self.tooLarge(limit) }
-    try copy(first: limit, to: path)
-  }
-
-  /// Copies at most `limit` bytes into a new file.
-  package func copy(first limit: Int, to path: String) throws(ReadFailure) {
     do {
       try OwnedDescriptor.create(path, permissions: 0o644, isDurable: false) { copy in
         var offset = 0
