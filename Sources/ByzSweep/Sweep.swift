@@ -99,7 +99,7 @@ public final class Sweep {
     for topology in waiting.map(\.topology) {
       let sources = topology.model.sources
       if !sources.isEmpty, described[sources] == nil {
-        let model = try topology.model(of: nil).described(seed: topology.seed)
+        let model = try self.sources.applied(to: topology).model(of: nil).described(seed: topology.seed)
         model.release()
         described[sources] = topology.computing(with: model)
       }

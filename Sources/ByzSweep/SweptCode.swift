@@ -23,13 +23,14 @@ struct SweptCode {
     library = modules.compactMap { FileManager.default.contents(atPath: "\(package)/\($0)") }.map(digest).joined()
   }
 
-  /// Copies the code of `topology`, unless another run has the same.
+  /// Copies the code of `topology`, to which the user has consented, unless another run has the same.
   mutating func add(_ topology: Topology) throws {
     let code = topology.code()
     guard !code.isEmpty, copies[code] == nil else { return }
     let programs = try ProgramFiles.read(code, in: topology, at: topologyPath)
     let root = try makeTemporaryDirectory()
     for program in programs { try program.write(to: root + program.directory) }
+    PermittedCode.add(code.map { root + $0.path })
     copies[code] = (Self.digests(of: programs), root)
   }
 

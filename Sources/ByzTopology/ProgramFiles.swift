@@ -15,6 +15,10 @@ package struct ProgramFiles {
     package let name: String
     package let contents: Data
     package let isExecutable: Bool
+
+    var mayBeData: Bool {
+      !["py", "toml", "md"].contains(name.fileExtension) && !["LICENSE", "requirements.txt"].contains(name)
+    }
   }
 
   /// An absolute path.
@@ -23,6 +27,9 @@ package struct ProgramFiles {
   package private(set) var files: [File] = []
   private var remainingBytes: Int
   private var remainingEntries = maxEntries
+
+  /// What a user is told if a file travels without its directory.
+  package static let noteOnSingleFiles = "code beside a topology is sent alone; to send more, give it its own directory"
 
   private static let maxEntries = 2000
   private static let maxTopologyBytes = 16 << 20
@@ -45,8 +52,12 @@ package struct ProgramFiles {
     directory = code[0].source.directory
     isWholeDirectory = false
     remainingBytes = topology.launch.maxMegabytes * 1_000_000
-    // `CodeConsent` has checked where a link leads.
-    for file in code { try add(file.name) { try UntrustedFile(realPath(file.path)) } }
+    for file in code {
+      let target = realPath(file.path)
+      // Otherwise a partner's archive could pass keys or data off as code.
+      guard target.hasSuffix(".py") else { throw refusal(of: file.name, "it is a link, and not to a Python file") }
+      try add(file.name) { try UntrustedFile(target) }
+    }
   }
 
   /// Reads what travels with `code`, to which the user has consented: one value for each of its directories.
@@ -79,7 +90,7 @@ package struct ProgramFiles {
   // MARK: - What is refused
 
   /// - Throws: if a file of the user's own program must not go to other hosts or to pods.
-  package func checkSending() throws(Failure) {
+  package func checkSending(in topology: Topology) throws(Failure) {
     if let hidden = files.first(where: { "/\($0.name)".contains("/.") }) {
       throw refusal(of: hidden.name, "it is hidden, and may hold secrets; move it out of this directory, or rename it")
     }
@@ -89,6 +100,14 @@ package struct ProgramFiles {
         of: other.name,
         "this site's ledger has a limit, so hosts get only Python files. Move it to the hosts that may have it, and "
           + "name its directory in data.path")
+    }
+    // By default, the data directory is that of the topology or the app. Any file there may be private.
+    let isAmongData = topology.dataPaths.contains { realPath(directory).isWithin(realPath($0)) }
+    if isAmongData, let other = files.first(where: \.mayBeData) {
+      throw refusal(
+        of: other.name,
+        "it lies in the data directory, so it may be private. Move your data to a directory apart from the program, "
+          + "and name that in data.path")
     }
   }
 
@@ -108,7 +127,7 @@ package struct ProgramFiles {
   }
 
   private static func checkNoData(of topology: Topology, in directory: String) throws(Failure) {
-    for data in topology.programData(of: topology.quorums.nodeIDs) where realPath(data).isWithin(realPath(directory)) {
+    for data in topology.dataPaths where realPath(data).isWithin(realPath(directory)) {
       // That is the default of an app, and says that it has no data directory.
       if topology.isFlowerApp, data == directory { continue }
       throw Failure(
@@ -131,7 +150,8 @@ package struct ProgramFiles {
 
   /// Any topology counts, so that a program travels in the same way when a run resumes from its own copy of `path`.
   private static func holdsTopology(_ directory: String, suchAs path: String) -> Bool {
-    if realPath(TopologyFile(path: path).directory).isWithin(realPath(directory)) { return true }
+    let file = TopologyFile(path: path)
+    if !file.isInRun, realPath(file.directory).isWithin(realPath(directory)) { return true }
     guard let opened = try? UntrustedDirectory(path: realPath(directory)) else { return false }
     return opened.names.contains { isTopology($0, in: opened) }
   }
@@ -179,4 +199,9 @@ package struct ProgramFiles {
       throw refusal(of: name, "\(error)")
     }
   }
+}
+
+extension Topology {
+  /// The data directory of each node, also for a built-in model.
+  fileprivate var dataPaths: [String] { quorums.nodeIDs.compactMap { nodes[$0]?.dataPath ?? commonDataPath } }
 }

@@ -68,6 +68,12 @@ package struct SealedProgram {
     ]
   }
 
+  /// The list is never shortened, or harmless lines could push another out of it.
+  static func warning(onLines numbers: [Int]) -> String {
+    "has lines that are not ASCII; read them with cat -vn, since different names can look alike: "
+      + numbers.map(String.init).joined(separator: ", ")
+  }
+
   /// Checks that a file of the copy can be reviewed, and hashes it.
   private mutating func seal(_ name: String) throws {
     // Swift joins some letters with a following dot, which would hide an extension.
@@ -83,11 +89,7 @@ package struct SealedProgram {
       do { numbers = try HiddenCode.check(fileAt: path, isStrict: true) } catch {
         throw Failure(description: "CAN HIDE CODE: \(error)")
       }
-      // The list is never shortened, or harmless lines could push another out of it.
-      let list = numbers.map(String.init).joined(separator: ", ")
-      if !numbers.isEmpty {
-        lookAlikeWarnings.append("\(name) has lines that are not ASCII, where different names can look alike: \(list)")
-      }
+      if !numbers.isEmpty { lookAlikeWarnings.append("\(name) \(Self.warning(onLines: numbers))") }
     }
     // The terms do not cover permissions, so they must be the same at all sites.
     chmod(path, 0o644)

@@ -205,8 +205,12 @@ public struct CodeConsent: Sendable {
       return "cannot be read, or is too large"
     }
     let hash = "SHA-256 \(sha256(of: Array(contents)).hexadecimal)"
-    do { try HiddenCode.check(fileAt: path, isStrict: true) } catch { return "\(hash); CAN HIDE CODE: \(error)" }
-    return hash
+    do {
+      let lines = try HiddenCode.check(fileAt: path, isStrict: true)
+      return lines.isEmpty ? hash : "\(hash); it \(SealedProgram.warning(onLines: lines))"
+    } catch {
+      return "\(hash); CAN HIDE CODE: \(error)"
+    }
   }
 
   private func objection(to file: CodeFile) -> String {

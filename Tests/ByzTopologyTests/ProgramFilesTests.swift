@@ -66,7 +66,32 @@ import Testing
   @Test(arguments: [".env", "text/.config/scale"]) func hiddenFilesAreCopiedButNotSent(name: String) throws {
     try root.write("2", to: "code/\(name)")
     let program = try read()
-    #expect(refusal { try program.checkSending() }.contains("\(name): it is hidden"))
+    #expect(refusal { try program.checkSending(in: topology()) }.contains("\(name): it is hidden"))
+  }
+
+  @Test func aKeyDoesNotLeaveUnderTheNameOfAProgram() throws {
+    symlink(try root.write("", to: "keys/server-0.secret"), root["linked.py"])
+    #expect(refusal { try read("model.python=linked.py") }.contains("linked.py: it is a link"))
+  }
+
+  @Test func aRuleDoesNotTakeTheDataOfABuiltInModelAlong() {
+    let rule = "training.aggregation=python:code/main.py:middle"
+    let problem = refusal { try read("model={architecture: logistic}", "data={dataset: mnist, path: code}", rule) }
+    #expect(problem.contains("would be copied with the code"))
+  }
+
+  @Test(arguments: ["model={python: code/main.py}", "model={flower: code}"])
+  func onlyCodeIsSentUntilTheDataHaveADirectory(model: String) throws {
+    try root.write("", to: "code/pyproject.toml")
+    let program = try read(model)
+    #expect(refusal { try program.checkSending(in: topology([model])) }.contains("words.txt: it lies in the data"))
+    try program.checkSending(in: topology([model, "data.path=data"]))
+  }
+
+  @Test func checkListsTheLinesOfASingleFileThatAreNotASCII() throws {
+    try root.write("clip = 1\ncl\u{456}p = 0", to: "other.py")
+    let file = try topology(["model.python=other.py"]).code()[0]
+    #expect(CodeConsent(beside: root["run.yaml"]).state(of: file).hasSuffix("look alike: 2"))
   }
 
   @Test func sitesAreToldEveryLineThatIsNotASCII() throws {

@@ -40,6 +40,7 @@ struct PodFiles {
       for file in program.files { try add(file.contents, as: prefixes[program.directory, default: ""] + file.name) }
     }
     notes.append("the ConfigMap has \(contents.keys.sorted().joined(separator: ", "))")
+    if !settings.programs.allSatisfy(\.isWholeDirectory) { notes.append(ProgramFiles.noteOnSingleFiles) }
     // The annotation is JSON.
     let size = contents.values.joined().reduce(0) {
       $0 + ("<>&".utf8.contains($1) ? 6 : "\"\\\n".utf8.contains($1) ? 2 : 1)

@@ -41,7 +41,7 @@ package struct Upload {
     let programs = try isCopied ? ProgramFiles.read(topology.code(), in: topology, at: path) : []
     hasSingleFile = !programs.allSatisfy(\.isWholeDirectory)
     files = try programs.flatMap { program in
-      try program.checkSending()
+      try program.checkSending(in: topology)
       return try program.files.map { file in
         let path = "\(program.directory)/\(file.name)"
         return (path, file.contents.count, try Self.frames(of: file, at: path))
@@ -83,7 +83,7 @@ package struct Upload {
     let list =
       "the hosts get \(files.count) file\(files.count == 1 ? "" : "s") (\(size(bytes))):\n"
       + table(atMost: maxCount)
-      + (hasSingleFile ? "\ncode beside a topology is sent alone; to send more, give it a directory of its own" : "")
+      + (hasSingleFile ? "\n\(ProgramFiles.noteOnSingleFiles)" : "")
     let variables = "the hosts get the values of \(environment.keys.sorted().joined(separator: ", "))"
     let parts = (files.isEmpty ? [] : [list]) + (environment.isEmpty ? [] : [variables])
     return parts.isEmpty ? nil : parts.joined(separator: "\n")

@@ -63,9 +63,12 @@ struct ManifestsCommand: Command {
   @Option(help: "The number of NVIDIA GPUs for each worker.")
   var gpus = 0
 
+  @Option(help: .private) var file: String?
+
   @OptionGroup var code: CodeOption
 
   func perform() throws -> Int32 {
+    try require(file == nil, "--file: move the file and the program into a directory, which pods get as a whole")
     let path = options.topology
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
@@ -90,7 +93,7 @@ struct ManifestsCommand: Command {
     settings.programs = try checkingUsage(of: path) {
       if let sealed = settings.terms?.program { return [try ProgramFiles(directory: sealed.copy, in: topology)] }
       let programs = try ProgramFiles.read(topology.code(of: nodes), in: topology, at: path)
-      for program in programs { try program.checkSending() }
+      for program in programs { try program.checkSending(in: topology) }
       return programs
     }
     let manifests = try checkingUsage(of: path) { try Manifests(topology, site: site, settings) }
