@@ -27,9 +27,7 @@ struct BenchStep: Benchmark {
     commandName: "step", abstract: "Time whole steps in real processes, with and without the defence.",
     discussion: """
       The topology runs without its faults, in turn with the same workers and one trusted server that averages. Both \
-      also run over TCP. If each node has its own host, the defence costs the CPU time of the busiest node. Then \
-      the topology runs in each mode that its bounds permit, over the links of `launch`, over TCP, and over TCP with \
-      encryption.
+      also run over TCP. If each node has its own host, the defence costs the CPU time of the busiest node.
       """)
 
   @OptionGroup var options: BenchTopology

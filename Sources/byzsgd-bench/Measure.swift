@@ -5,6 +5,13 @@ import ByzSystem
 import ByzTopology
 import Foundation
 
+/// The links between nodes.
+enum LinkKind: String {
+  case local = "on one host"
+  case tcp = "over TCP"
+  case protected = "over TCP, protected"
+}
+
 /// Runs `topology` in real processes, returns its summary, and deletes its files.
 ///
 /// - Parameters:
@@ -12,7 +19,7 @@ import Foundation
 ///   - attack: starts an attack on the run with its addresses, and returns the function that stops it.
 /// - Throws: `Failure`, `Interrupted`, or errors of disk and sockets.
 func measure(
-  _ topology: Topology, over links: ModeReport.Links = .local, _ executable: String,
+  _ topology: Topology, over links: LinkKind = .local, _ executable: String,
   attack: (Topology) -> () -> Void = { _ in {} }
 ) throws -> RunSummary {
   let addresses = try LocalAddresses()
@@ -41,7 +48,7 @@ func measure(
 
 extension LocalAddresses {
   /// `topology` with links of the kind `links`. If they are protected or nodes sign, `keys` gets the secret keys.
-  fileprivate func link(_ topology: Topology, by links: ModeReport.Links) throws -> Topology {
+  fileprivate func link(_ topology: Topology, by links: LinkKind) throws -> Topology {
     let hasKeys = links == .protected || topology.areVectorsSigned
     var nodes = topology.nodes
     for node in topology.quorums.nodeIDs {

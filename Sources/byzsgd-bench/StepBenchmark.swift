@@ -6,8 +6,7 @@ import ByzTopology
 import ByzWorkload
 
 /// Measures a step in real processes without faults. Compares it with its unavoidable cost, which is the transfer of
-/// its bytes by libzmq and its gradients; with the same workers under one trusted server that averages; and with other
-/// protocols and links.
+/// its bytes by libzmq and its gradients, and with the same workers under one trusted server that averages.
 enum StepBenchmark {
   /// Measures everything.
   ///
@@ -24,8 +23,7 @@ enum StepBenchmark {
     var bare: [Double] = []
     var gradients: [Double] = []
     var evaluations: [Double] = []
-    var runs: [ModeReport.Links: StepReport.Runs] = [:]
-    var modes: [ModeReport.Links: [ProtocolKind: [RunSummary]]] = [:]
+    var runs: [LinkKind: StepReport.Runs] = [:]
     var parts: [(name: String, measure: () throws -> Void)] = []
     func add(_ name: String, _ measure: @escaping () throws -> Void) { parts.append((name, measure)) }
     add("a bare libzmq loop") { bare.append(try secondsPerByte(of: topology, unless: progress.isInterrupted)) }
@@ -33,7 +31,7 @@ enum StepBenchmark {
       gradients.append(try secondsOfGradient(of: topology, unless: progress.isInterrupted))
       evaluations.append(try secondsOfEvaluation(of: topology, unless: progress.isInterrupted))
     }
-    for links in [ModeReport.Links.local, .tcp] {
+    for links in [LinkKind.local, .tcp] {
       add("\(topology.name), \(links.rawValue)") {
         runs[links, default: .init()].defended.append(try measure(topology, over: links, executable))
       }
@@ -41,20 +39,10 @@ enum StepBenchmark {
         runs[links, default: .init()].undefended.append(try measure(topology.undefended, over: links, executable))
       }
     }
-    for links in ModeReport.Links.allCases {
-      for kind in ProtocolKind.allCases {
-        guard let varied = topology.varied(name: links.rawValue.filter(\.isLetter), in: kind) else { continue }
-        // Nodes that sign have keys, which also protect their links.
-        if varied.areVectorsSigned, links == .tcp { continue }
-        add("\(kind.rawValue), \(links.rawValue)") {
-          modes[links, default: [:]][kind, default: []].append(try measure(varied, over: links, executable))
-        }
-      }
-    }
     try progress.repeating(rounds, parts, name: { $0.name }) { try $0.measure() }
     return StepReport(
       topology, secondsPerByte: Timing(bare), gradient: Timing(gradients), evaluation: Timing(evaluations),
-      local: runs[.local] ?? .init(), tcp: runs[.tcp] ?? .init(), modes: ModeReport(modes))
+      local: runs[.local] ?? .init(), tcp: runs[.tcp] ?? .init())
   }
 
   private static func secondsOfGradient(of topology: Topology, unless isInterrupted: () -> Bool) throws -> Double {
@@ -99,19 +87,6 @@ extension Topology {
       topology.nodes = topology.nodes.filter { trusting.contains($0.key) }
       topology.settings.kind = .paper
       topology.rule = Average()
-    }
-  }
-
-  /// This run in another protocol with default quorums; nil if its bounds do not permit that.
-  fileprivate func varied(name: String, in kind: ProtocolKind) -> Topology? {
-    let servers = quorums.servers
-    let workers = quorums.workers
-    let defaultValue = Quorums(
-      servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine), in: kind)
-    guard defaultValue.violations(under: rule, in: kind).isEmpty else { return nil }
-    return varied(name: name) {
-      $0.settings.kind = kind
-      $0.quorums = defaultValue.numbered(servers: servers.indices, workers: workers.indices)
     }
   }
 

@@ -4,7 +4,7 @@ import Foundation
 extension StepReport {
   /// Tables.
   var text: String {
-    [stepText, cpuText, undefendedText, modes.text, memoryText].joined(separator: "\n\n")
+    [stepText, cpuText, undefendedText, memoryText].joined(separator: "\n\n")
   }
 
   private var stepText: String {

@@ -34,8 +34,6 @@ struct StepReport: BenchmarkReport {
   let onOneMachine: Defence
   /// The cost of the defence over TCP, as between hosts.
   let acrossMachines: Defence
-  /// Other modes and links.
-  let modes: ModeReport
   let secondsToFirstStep: Timing
   /// Proportional memory of all nodes together.
   let memory: [RunSummary.MemoryAtStep]
@@ -65,10 +63,8 @@ struct StepReport: BenchmarkReport {
   }
 
   init(
-    _ topology: Topology, secondsPerByte: Timing, gradient: Timing, evaluation: Timing, local: Runs, tcp: Runs,
-    modes: ModeReport
+    _ topology: Topology, secondsPerByte: Timing, gradient: Timing, evaluation: Timing, local: Runs, tcp: Runs
   ) {
-    self.modes = modes
     let runs = local.defended
     self.topology = topology.name
     self.runs = runs.count
@@ -77,7 +73,7 @@ struct StepReport: BenchmarkReport {
     workers = topology.quorums.workers.count
     cores = ProcessInfo.processInfo.activeProcessorCount
     step = stepTiming(runs)
-    bytes = Int(Timing(runs.map(\.bytesPerStep)).median)
+    bytes = Int(Timing(runs.map { Double($0.bytesSent.values.reduce(0, +)) / Double(max($0.steps, 1)) }).median)
     bytesPerSecond = 1 / secondsPerByte.median
     self.gradient = gradient
     self.evaluation = evaluation

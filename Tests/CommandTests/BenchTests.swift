@@ -41,14 +41,6 @@ import Testing
     for defence in [report.onOneMachine, report.acrossMachines] {
       #expect(defence.ratio == defence.largest / defence.undefendedLargest && defence.undefendedLargest > 0)
     }
-    #expect(report.modes.rows.count == 8, "the agreed protocol has no open links")
-    for row in report.modes.rows {
-      let paper = try #require(report.modes.rows.first { $0.kind == .paper && $0.links == row.links })
-      #expect(row.stepsPerSecond.median > 0)
-      #expect(row.ratio == row.stepsPerSecond.median / paper.stepsPerSecond.median)
-      // Only a worker of `paper` needs the models of most servers.
-      #expect(row.kind == .paper ? row.modelsPerStep >= 28 : 7..<35 ~= row.modelsPerStep, "\(row)")
-    }
     #expect(report.memory.map(\.step) == [1, 20, 40] && report.memory[0].proportionalBytes > 0)
     #expect(report.secondsToFirstStep.median > 0)
     for line in ["step / (bytes + gradients)", "checks, medians", "undefended", "seconds to the first step"] {
