@@ -14,8 +14,9 @@ import Testing
   private func host(_ index: Int) -> String { "\(directory.path)/host-\(index)" }
 
   private func collect(_ hosts: [String], _ arguments: String...) throws -> Program.Result {
-    try Running(["collect", quadratic] + hosts + options + ["--run-directory", "\(directory.path)/whole"] + arguments)
-      .wait()
+    // Only this copy has the keys and the id that the launcher has made.
+    let topology = directory["launched/topology.yaml"]
+    return try Running(["collect", topology] + hosts + ["--run-directory", directory["whole"]] + arguments).wait()
   }
 
   /// Runs a topology, and distributes its files over three hosts. Node k of each role is on host k modulo 3.
