@@ -2,11 +2,11 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: byzsgd-joint-run-552fd64c-cee90c11
+  name: byzsgd-joint-run-7a3b4357-c437f4d8
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha}
 immutable: true
 data:
-  program.py: |
+  program..program.py: |
     import os, helper
 
     raise SystemExit('this must not run')
@@ -14,7 +14,7 @@ data:
     name: Joint_Run
     run_id: null
     seed: 1
-    model: {python: /etc/byzsgd/program.py, loss: loss, tensors: {w: [1000000]}, statistics: {}}
+    model: {python: /etc/byzsgd/program/program.py, loss: loss, tensors: {w: [1000000]}, statistics: {}}
     data: {path: /srv/data, partition: equal}
     training:
       steps: 500
@@ -63,7 +63,7 @@ data:
       delay_ms: {from: 0.1, to: 1.0}
       mbit_per_s: null
       gradient_ms: 1.0
-binaryData: {helper.py: TkFNRSA9ICdaw7xyaWNoJwo=}
+binaryData: {program..helper.py: TkFNRSA9ICdaw7xyaWNoJwo=}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -181,7 +181,12 @@ spec:
         - {name: data, mountPath: /data, readOnly: true}
       volumes:
       - name: topology
-        configMap: {name: byzsgd-joint-run-552fd64c-cee90c11}
+        configMap:
+          name: byzsgd-joint-run-7a3b4357-c437f4d8
+          items:
+          - {key: program..helper.py, path: program/helper.py}
+          - {key: program..program.py, path: program/program.py}
+          - {key: topology.yaml, path: topology.yaml}
       - name: key
         secret:
           secretName: byzsgd-joint-run-keys
@@ -283,7 +288,12 @@ spec:
         - {name: data, mountPath: /data, readOnly: true}
       volumes:
       - name: topology
-        configMap: {name: byzsgd-joint-run-552fd64c-cee90c11}
+        configMap:
+          name: byzsgd-joint-run-7a3b4357-c437f4d8
+          items:
+          - {key: program..helper.py, path: program/helper.py}
+          - {key: program..program.py, path: program/program.py}
+          - {key: topology.yaml, path: topology.yaml}
       - name: key
         secret:
           secretName: byzsgd-joint-run-keys
