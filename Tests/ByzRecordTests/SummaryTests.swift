@@ -281,7 +281,12 @@ import Testing
     var incident = Period(of: .worker(0), .down, from: 101)
     incident.exit = exit
     incident.error = "wrong shapes"
-    var run = build(try topology(), in: directory, launchedAt: 100, lost: [.worker(0)])
+    try directory.makeDirectory(of: .worker(0))
+    try directory.write(topology())
+    var tolerated = build(try topology(), in: directory, launchedAt: 100, lost: [.worker(0)])
+    tolerated.incidents = [incident]
+    #expect(tolerated.text(directory: directory).contains("wrong shapes"))
+    var run = build(try topology(), in: directory, launchedAt: 100, lost: [.worker(0), .worker(1)])
     run.reasons = ["worker-0: wrong shapes"]
     run.incidents = [incident]
     let text = run.text(directory: directory)
