@@ -13,7 +13,6 @@ training:
   weight_decay: 1.0e-4
   aggregation: guarded-mda
   evaluate_every: 50
-protocol: agreed
 servers: {count: 5, byzantine: 1}
 workers: {count: 7, byzantine: 2}
 faults:

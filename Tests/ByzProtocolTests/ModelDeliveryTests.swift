@@ -38,7 +38,7 @@ import Testing
   @Test func gapsInTheIDsDoNotChangeTheTurns() {
     let quorums = Quorums(servers: (3, 0), workers: (3, 0)).numbered(servers: [1, 4, 7], workers: [0, 3, 6])
     let gaps = ProtocolConfiguration(
-      quorums: quorums, training: configuration(.synchronous).training, settings: ProtocolSettings(),
+      quorums: quorums, training: configuration(.synchronous).training, settings: ProtocolSettings(kind: .synchronous),
       rule: CoordinatewiseMedian(), dimension: 1)
     #expect(gaps.pullOrder(of: 3, at: 1) == [7, 1, 4].map(NodeID.server))
     #expect([0, 3, 6].flatMap { gaps.modelSenders(to: $0, at: 1) } == [4, 7, 1].map(NodeID.server))

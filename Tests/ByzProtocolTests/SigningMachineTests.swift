@@ -117,6 +117,8 @@ import Testing
     #expect(!isRejected(forward(.model, of: .server(1))) && isRejected(forward(.model, of: .server(1))))
     // A checkpoint is not a model, and only servers that resume need checkpoints.
     #expect(isRejected(forward(.checkpoint, of: .server(2))) && !isRejected(forward(.model, of: .server(2))))
+    // Two workers are so far ahead that the server no longer waits for a decision on step 0.
+    for worker in [2, 3] { _ = server.handle(vector(under: signed(.worker(worker), .momentum, 7)), at: .zero) }
     let actions = forward(.model, of: .server(3))
     #expect(actions.contains { if case .report(.adopted(step: 7, _, _)) = $0 { true } else { false } })
     // A worker accepts no forwarded models.

@@ -238,6 +238,7 @@ extension Transcript {
     case "grace": .grace(try words.next(kind), step: try words.next { Int($0) })
     case "retry": .retry(try words.next(kind), step: try words.next { Int($0) })
     case "pull": .pull(step: try words.next { Int($0) }, attempt: try words.next { Int($0) })
+    case "decision": .inputs(InstanceID(try words.next(kind), step: try words.next { Int($0) }), .decision)
     case "resume": .resume
     case "generation": .generation
     default: .linger

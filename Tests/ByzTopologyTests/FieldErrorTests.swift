@@ -25,7 +25,7 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(
       1, "zebra: 1",
       """
-      zebra: unknown key; known keys: name, run_id, seed, model, data, initial_model, training, security, servers, \
+      zebra: unknown key; known keys: name, run_id, protocol, seed, model, data, initial_model, training, security, servers, \
       workers, quorum, checkpoint, faults, launch, simulation
       """
     ),
@@ -195,7 +195,7 @@ struct Mistake: CustomTestStringConvertible {
       18, "quorum: {grace: 5}",
       """
       quorum.grace: unknown key; known keys: servers, workers, grace_ms, grace_share, adapt_above_ms, start_grace_ms, \
-      delta_ms, retry_ms, linger_ms, retained_steps, signatures, agreement, memory_check_every
+      delta_ms, retry_ms, linger_ms, retained_steps, memory_check_every
       """
     ),
     Mistake(

@@ -73,7 +73,8 @@ import Testing
     let read = try Examples.read(Examples.analytic)
     let made = Topology(
       name: "mnist", seed: 1, model: AnalyticProblem.quadratic(dimension: 10, noise: 1), training: read.training,
-      quorums: Quorums(servers: (1, 0), workers: (3, 0)), rule: GuardedMinimumDiameterAveraging())
+      quorums: Quorums(servers: (1, 0), workers: (3, 0)), settings: ProtocolSettings(kind: .agreed),
+      rule: GuardedMinimumDiameterAveraging())
     #expect(made == read && made.nodes.count == 4)
     #expect(try Examples.read(made.yaml) == made)
   }

@@ -41,7 +41,8 @@ import Testing
     // Each quorum needs one of them. Steps before they joined do not count.
     #expect(try files.summary().workers.suffix(2).compactMap(\.arrived).reduce(0, +) > 0.7)
 
-    let tooMany = try Program.run("resume", files.path, "--topology", topology(servers: 11, steps: 45))
+    let tooMany = try Program.run(
+      "resume", files.path, "--topology", topology(servers: 11, steps: 45), "--set", "protocol=paper")
     #expect(tooMany.status == 64 && tooMany.errors.contains("3 f_ps + 1 = 10 servers must keep"), "\(tooMany)")
     let smaller = try succeed("resume", files.path, "--topology", topology(steps: 50))
     #expect(smaller.errors.contains("leaving: server-5, server-6, worker-4, worker-5\n"))

@@ -19,6 +19,7 @@ import Testing
     let faults = faults.mapValues { FaultSpecification($0.map { Specification(name: $0) }) }
     return quadratic(faults: faults, schedule: Schedule(delay: 0.5...1, gradient: gradient, restarts: restarts)).with {
       $0.settings.kind = isSigned ? .agreed : .paper
+      $0.settings.deltaMilliseconds = 10
       $0.settings.checkpointEvery = 10
     }
   }
