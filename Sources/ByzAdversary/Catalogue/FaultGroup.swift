@@ -22,12 +22,12 @@ extension FaultCatalogue {
       title: "Equivocation and other lies",
       introduction: """
         A node *equivocates* if it sends different vectors to nodes that should all get the same. \
-        [Signatures](../concepts/signatures.md) expose that, so some of these faults attack the signatures.
+        [Signatures](../concepts/protocol.md#signed-vectors) expose that, so some of these faults attack the signatures.
         """, faults: equivocations),
     FaultGroup(
       title: "Attacks on the servers' agreement",
       introduction: """
-        Servers [agree on the inputs](../concepts/agreement.md) of each step. These faults attack that agreement and \
+        Servers [agree on the inputs](../concepts/protocol.md#agreed-inputs) of each step. These faults attack that agreement and \
         its waits, and change no vector. Name one after an attack that does, as in `split-growth + false-votes`.
         """, faults: agreements + waits),
     FaultGroup(

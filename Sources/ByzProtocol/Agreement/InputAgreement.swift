@@ -15,7 +15,7 @@
 /// 7. f + 1 equal decisions of others are the decision, too.
 ///
 /// If the honest servers' messages meet their deadlines, all of them decide alike, on a quorum of vectors that honest
-/// servers hold. `Documentation/concepts/agreement.md` has the argument.
+/// servers hold. `Documentation/concepts/protocol.md` has the argument.
 ///
 /// Source of the relays: Pease, Shostak and Lamport, "Reaching Agreement in the Presence of Faults", JACM 1980.
 struct InputAgreement {

@@ -52,7 +52,7 @@ public struct ProtocolSettings: Hashable, Sendable {
       "grace_ms", \.graceMilliseconds, in: 0...maxWait,
       "The upper limit of the grace period. The period is usually far shorter: a share of the time that the "
         + "step has taken, which is `grace_share` for momentums and an eighth for models, with "
-        + "[some additions](../concepts/agreement.md#the-waits)."),
+        + "[some additions](../concepts/protocol.md#the-waits)."),
     .number(
       "grace_share", \.graceShare, in: NumberBounds(0...100, description: "a number from 0 to 100"),
       "How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum "
@@ -83,7 +83,7 @@ public struct ProtocolSettings: Hashable, Sendable {
     .integer(
       "memory_check_every", \.memoryCheckEvery, in: 1...NumberBounds.maxValue / 10, scope: .shared,
       "In agreed runs, the number of steps after which servers compare what their aggregation rule remembers. They "
-        + "[clear it](../concepts/agreement.md#the-rules-memory) if honest ones differ."),
+        + "[clear it](../concepts/protocol.md#the-rules-memory) if honest ones differ."),
   ]
 
   /// The section `checkpoint` of a topology.

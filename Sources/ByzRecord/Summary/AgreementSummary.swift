@@ -83,7 +83,7 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
   init() {}
 }
 
-/// Whether the servers' agreement on inputs has held (`Documentation/concepts/agreement.md`).
+/// Whether the servers' agreement on inputs has held (`Documentation/concepts/protocol.md`).
 public struct AgreementSummary: Codable, Equatable, Sendable {
   /// The steps in which the honest servers' models were compared, since the run was started or resumed: all of a short
   /// run, and a sample of a long one. 0 if the directory has the files of only one server.

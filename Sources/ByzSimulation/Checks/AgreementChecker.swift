@@ -2,7 +2,7 @@ import ByzNumerics
 import ByzProtocol
 import ByzTopology
 
-/// Checks what agreed inputs promise (`Documentation/concepts/agreement.md`).
+/// Checks what agreed inputs promise (`Documentation/concepts/protocol.md`).
 struct AgreementChecker {
   private let configuration: ProtocolConfiguration
   /// Whether the plan has restarts, outages or cuts. The promises then hold only once the memories are repaired.
