@@ -27,8 +27,9 @@ extension FaultCatalogue {
     FaultGroup(
       title: "Attacks on the servers' agreement",
       introduction: """
-        Servers [agree on the inputs](../concepts/protocol.md#agreed-inputs) of each step. These faults attack that agreement and \
-        its waits, and change no vector. Name one after an attack that does, as in `split-growth + false-votes`.
+        Servers [agree on the inputs](../concepts/protocol.md#agreed-inputs) of each step. These faults attack that \
+        agreement and its waits, and change no vector. Name one after an attack that does, as in \
+        `split-growth + false-votes`.
         """, faults: agreements + waits),
     FaultGroup(
       title: "Attacks on recovery after restarts",
