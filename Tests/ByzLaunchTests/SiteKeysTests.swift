@@ -89,7 +89,7 @@ import Testing
   }
 
   @Test(arguments: [
-    ("steps: 5", "steps: 5, aggregation: average"), ("quorum:", "run_id: other\nquorum:"),
+    ("steps: 5", "steps: 5, aggregation: average"), ("protocol:", "run_id: other\nprotocol:"),
     ("protocol: agreed", "protocol: paper"), ("protocol: agreed", "quorum: {grace_ms: 0}"),
     ("site: beta}", "site: beta, work: 0.1}"),
     ("site: alpha}", "site: gamma}"),

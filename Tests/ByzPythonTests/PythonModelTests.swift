@@ -292,7 +292,7 @@ import Testing
     ),
     (
       "import byzsgd, numpy as np, os\nfor task in byzsgd.tasks({'w': np.zeros(2)}): "
-        + "os.ftruncate(task._bridge.node.memory, 0)",
+        + "os.ftruncate(task._bridge.memory, 0)",
       "PermissionError"
     ),
     (
@@ -315,7 +315,7 @@ import Testing
       program: try model("import byzsgd, numpy as np\nbyzsgd.tasks({'w': np.zeros(3)}).__next__()").program,
       dataPath: directory.path, description: expected.description)
     let error = #expect(throws: PythonError.self) { try other.initialParameters(seed: 1) }
-    #expect(error?.problem.hasPrefix("its tensor w [3] must be w [2], as in the topology; if you have") == true)
+    #expect(error?.problem.hasPrefix("its tensor w [3] must be w [2], as in the topology") == true)
   }
 }
 

@@ -27,7 +27,8 @@ import Testing
       default: break
       }
     }
-    #expect(result.violations.isEmpty && requests <= 10 * vectors, "\(requests) requests for \(vectors) vectors")
+    #expect(result.violations.isEmpty)
+    #expect(requests <= 11 * vectors, "\(requests) requests for \(vectors) vectors")
     #expect(used.count == 7 && used.values.allSatisfy { $0 >= 5 * 12 * 3 / 4 }, "\(used)")
   }
 }

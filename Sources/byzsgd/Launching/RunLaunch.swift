@@ -275,7 +275,7 @@ struct RunLaunch {
     KeyDirectory.forget(directory)
     if plan.needsNewKeys {
       // The nodes get new keys, which only this run uses.
-      try FileManager.default.createDirectory(atPath: directory.path, withIntermediateDirectories: true)
+      try directory.makeDirectories(for: topology)
       let own = KeyDirectory.beside(topology: directory.topology)
       try require(!own.hasLinks, "\(own.path) has links to other files; delete that directory")
       topology = topology.protected(by: try own.makeSecretKeys(of: topology.quorums.nodeIDs))
