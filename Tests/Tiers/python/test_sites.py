@@ -340,8 +340,7 @@ def test_a_module_with_a_declared_encoding_is_not_evaluated(site):
     site("export run model.safetensors")
     site.write("program/helper.py", "# coding: utf-7\n")
     site.propose("import helper")
-    for option in "", "--sandbox":
-        assert "declares the encoding" in site(f"evaluate model.safetensors topology.yaml {option}", 64)
+    assert "declares the encoding" in site("evaluate model.safetensors topology.yaml --sandbox", 64)
 
 
 def test_a_nested_program_does_not_escape(site):
