@@ -2,7 +2,7 @@ import ByzAggregation
 import ByzNumerics
 import Foundation
 
-/// Measures aggregation rules against copying their inputs, with one thread and with all of the host's.
+/// Measures aggregation rules, with one thread and with all of the host's.
 enum AggregationBenchmark {
   /// `byzantine` is f.
   typealias Setting = (rule: any AggregationRule, inputs: [Vector], byzantine: Int)
@@ -17,11 +17,7 @@ enum AggregationBenchmark {
     /// d
     let dimension: Int
     let oneThread: Timing
-    /// `oneThread` divided by the time in which one thread copies the inputs.
-    let oneThreadRatio: Double
     let allThreads: Timing
-    /// `allThreads` divided by the time in which as many threads copy the inputs.
-    let allThreadsRatio: Double
   }
 
   struct Results: BenchmarkReport {
@@ -34,11 +30,11 @@ enum AggregationBenchmark {
       let rows = rows.map { row in
         [
           row.rule, "\(row.inputs)", "\(row.byzantine)", "\(row.dimension)", milliseconds(row.oneThread.median),
-          fixed(row.oneThreadRatio), milliseconds(row.allThreads.median), fixed(row.allThreadsRatio),
+          milliseconds(row.allThreads.median),
         ]
       }
-      let head = ["rule", "n", "f", "d", "ms, 1 thread", "x copy", "ms, \(threads) threads", "x copy"]
-      return "medians; beside copying the inputs with as many threads\n" + table([head] + rows)
+      let head = ["rule", "n", "f", "d", "ms, 1 thread", "ms, \(threads) threads"]
+      return "medians\n" + table([head] + rows)
     }
   }
 
@@ -51,22 +47,16 @@ enum AggregationBenchmark {
     let threads = ProcessInfo.processInfo.activeProcessorCount
     func name(_ setting: Setting) -> String { "\(setting.rule.specification), n = \(setting.inputs.count)" }
     let rows = try progress.rows(settings.lazy.map { $0() }, name: name) { rule, inputs, f in
-      let room = CopyBuffer(for: inputs)
       func aggregate(_ threads: Int) {
         var memory = RuleMemory()
         let context = AggregationContext(senders: Array(inputs.indices), threads: threads)
         keep(rule.aggregate(inputs, tolerating: f, in: context, updating: &memory).vector)
       }
       let timings = try Timing.compare(
-        for: seconds, unless: progress.isInterrupted,
-        [
-          { aggregate(1) }, { room.copy(inputs, threads: 1) }, { aggregate(threads) },
-          { room.copy(inputs, threads: threads) },
-        ])
+        for: seconds, unless: progress.isInterrupted, [{ aggregate(1) }, { aggregate(threads) }])
       return Row(
         rule: rule.specification.description, inputs: inputs.count, byzantine: f, dimension: inputs[0].count,
-        oneThread: timings[0], oneThreadRatio: timings[0].median / timings[1].median, allThreads: timings[2],
-        allThreadsRatio: timings[2].median / timings[3].median)
+        oneThread: timings[0], allThreads: timings[1])
     }
     return Results(threads: threads, rows: rows)
   }

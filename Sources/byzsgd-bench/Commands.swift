@@ -44,7 +44,7 @@ struct BenchStep: Benchmark {
 
 struct BenchAggregation: Benchmark {
   static let configuration = CommandConfiguration(
-    commandName: "aggregation", abstract: "Measure aggregation rules, compared with copying their input.",
+    commandName: "aggregation", abstract: "Measure the speed of aggregation rules.",
     discussion: """
       By default, measures every rule, and the trimmed mean after every pre-aggregation, on 5, 7, 11 and 15 vectors of \
       79,510 and of 1,000,000 random numbers. f is the largest value that the rule permits, at most a third of n. \

@@ -1,26 +1,15 @@
 import ByzKeys
-import ByzLaunch
 import ByzPOSIX
 import ByzSystem
 import Foundation
 
 /// Free addresses on this host, and a directory for keys.
 final class LocalAddresses {
-  enum Medium: CaseIterable {
-    case ipc, tcp
-  }
-
-  private let directory: SocketDirectory
   let keys = KeyDirectory(path: FileManager.default.temporaryDirectory.appending(path: "byzsgd-keys-\(UUID())").path)
-  private var count = 0
   /// Assigned ports. The system may assign one again as soon as it is free.
   private var ports: Set<UInt16> = []
 
-  init() throws { directory = try SocketDirectory() }
-
-  func next(_ medium: Medium) throws -> String {
-    count += 1
-    if medium == .ipc { return "ipc://\(directory.path)/\(count)" }
+  func next() throws -> String {
     var port = try Self.freePort()
     while !ports.insert(port).inserted { port = try Self.freePort() }
     return "tcp://127.0.0.1:\(port)"
@@ -38,7 +27,6 @@ final class LocalAddresses {
   }
 
   func remove() {
-    directory.remove()
     try? FileManager.default.removeItem(atPath: keys.path)
   }
 }

@@ -22,7 +22,7 @@ func measure(
   _ topology: Topology, over links: LinkKind = .local, _ executable: String,
   attack: (Topology) -> () -> Void = { _ in {} }
 ) throws -> RunSummary {
-  let addresses = try LocalAddresses()
+  let addresses = LocalAddresses()
   defer { addresses.remove() }
   let linked = try addresses.link(topology, by: links)
   let stopAttack = attack(linked)
@@ -52,7 +52,7 @@ extension LocalAddresses {
     let hasKeys = links == .protected || topology.areVectorsSigned
     var nodes = topology.nodes
     for node in topology.quorums.nodeIDs {
-      if node.role == .server, links != .local { nodes[node]?.address = try next(.tcp) }
+      if node.role == .server, links != .local { nodes[node]?.address = try next() }
       if hasKeys { nodes[node]?.publicKey = try keys.makeSecretKey(of: "\(node)").publicKey }
     }
     return topology.placing(nodes, security: hasKeys ? .curve : .none)

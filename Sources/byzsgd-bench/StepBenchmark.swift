@@ -1,12 +1,9 @@
 import ByzAggregation
-import ByzNode
 import ByzProtocol
-import ByzRecord
 import ByzTopology
-import ByzWorkload
 
-/// Measures a step in real processes without faults. Compares it with its unavoidable cost, which is the transfer of
-/// its bytes by libzmq and its gradients, and with the same workers under one trusted server that averages.
+/// Measures a step in real processes without faults. Compares it with the same workers under one trusted server that
+/// averages.
 enum StepBenchmark {
   /// Measures everything.
   ///
@@ -20,17 +17,9 @@ enum StepBenchmark {
     _ topology: Topology, runs rounds: Int, executable: String, showing progress: ProgressBar
   ) throws -> StepReport {
     let topology = topology.varied(name: topology.name)
-    var bare: [Double] = []
-    var gradients: [Double] = []
-    var evaluations: [Double] = []
     var runs: [LinkKind: StepReport.Runs] = [:]
     var parts: [(name: String, measure: () throws -> Void)] = []
     func add(_ name: String, _ measure: @escaping () throws -> Void) { parts.append((name, measure)) }
-    add("a bare libzmq loop") { bare.append(try secondsPerByte(of: topology, unless: progress.isInterrupted)) }
-    add("a gradient and an evaluation") {
-      gradients.append(try secondsOfGradient(of: topology, unless: progress.isInterrupted))
-      evaluations.append(try secondsOfEvaluation(of: topology, unless: progress.isInterrupted))
-    }
     for links in [LinkKind.local, .tcp] {
       add("\(topology.name), \(links.rawValue)") {
         runs[links, default: .init()].defended.append(try measure(topology, over: links, executable))
@@ -40,40 +29,7 @@ enum StepBenchmark {
       }
     }
     try progress.repeating(rounds, parts, name: { $0.name }) { try $0.measure() }
-    return StepReport(
-      topology, secondsPerByte: Timing(bare), gradient: Timing(gradients), evaluation: Timing(evaluations),
-      local: runs[.local] ?? .init(), tcp: runs[.tcp] ?? .init())
-  }
-
-  private static func secondsOfGradient(of topology: Topology, unless isInterrupted: () -> Bool) throws -> Double {
-    let source = try GradientPlan.source(of: topology.quorums.workerIDs[0], in: topology)
-    let parameters = try topology.model.initialParameters(seed: topology.seed)
-    var step = 0
-    func compute() throws {
-      keep(try source.gradient(at: parameters, step: step, draw: 0))
-      step += 1
-    }
-    return try Timing.compare(for: 1, unless: isInterrupted, [compute])[0].median
-  }
-
-  private static func secondsOfEvaluation(of topology: Topology, unless isInterrupted: () -> Bool) throws -> Double {
-    let server = topology.quorums.serverIDs[0]
-    let evaluator = try topology.model(of: server).evaluator(in: WorkloadRun(of: server, in: topology))
-    let parameters = try topology.model.initialParameters(seed: topology.seed)
-    return try Timing.compare(for: 0, unless: isInterrupted, [{ keep(try evaluator.evaluate(parameters)) }])[0].median
-  }
-
-  /// The time that libzmq needs per byte for vectors of this size over ipc.
-  private static func secondsPerByte(of topology: Topology, unless isInterrupted: () -> Bool) throws -> Double {
-    let addresses = try LocalAddresses()
-    defer { addresses.remove() }
-    let frame = 4 * topology.model.dimension
-    let count = BareLoop.count(ofFrames: frame)
-    let timings = try (0..<5).map { _ in
-      if isInterrupted() { throw Interrupted() }
-      return try BareLoop(address: try addresses.next(.ipc), frame: frame).secondsPerFrame(count)
-    }
-    return Timing(timings).median / Double(frame)
+    return StepReport(topology, local: runs[.local] ?? .init(), tcp: runs[.tcp] ?? .init())
   }
 }
 

@@ -4,21 +4,16 @@ import Foundation
 extension StepReport {
   /// Tables.
   var text: String {
-    [stepText, cpuText, undefendedText, memoryText].joined(separator: "\n\n")
+    [stepText, cpuText, undefendedText].joined(separator: "\n\n")
   }
 
   private var stepText: String {
-    let megabytes = String(format: "%.1f MB at %.2f GB/s", Double(bytes) / 1e6, bytesPerSecond / 1e9)
-    let each = "\(workers) of \(milliseconds(gradient.median)) ms, on \(cores) cores"
-    return "\(topology) without faults: \(servers) servers, \(workers) workers, d = \(dimension); "
-      + "medians of \(runs) run\(runs == 1 ? "" : "s")\n"
+    "\(topology) without faults: \(servers) servers, \(workers) workers, d = \(dimension); "
+      + "\(fixed(Double(bytes) / 1e6, digits: 1)) MB in a step; medians of \(runs) run\(runs == 1 ? "" : "s")\n"
       + table([
         ["", "ms", ""],
         ["a step", milliseconds(step.median), String(format: "%.1f steps/s", 1 / step.median)],
-        ["its bytes, as a bare libzmq loop moves them", milliseconds(bytesSeconds), megabytes],
-        ["its gradients", milliseconds(gradientsSeconds), each],
-        ["step / (bytes + gradients)", fixed(ratio), ""],
-        ["an evaluation, in the background", milliseconds(evaluation.median), "of one core"],
+        ["until the first step", milliseconds(secondsToFirstStep.median), ""],
       ])
   }
 
@@ -55,11 +50,5 @@ extension StepReport {
     return table(
       [["", "defended", "undefended", "ratio"]] + rows(acrossMachines, "over TCP")
         + rows(onOneMachine, "on one host"))
-  }
-
-  private var memoryText: String {
-    let rows = memory.map { ["at step \($0.step)", fixed(Double($0.proportionalBytes) / 1e6, digits: 0)] }
-    return String(format: "seconds to the first step: %.1f\n\n", secondsToFirstStep.median)
-      + table([["memory of all \(servers + workers) processes, proportional", "MB"]] + rows)
   }
 }

@@ -79,9 +79,6 @@ import Testing
     #expect(run.modelsPerStep == 8.0 / 11 && run.pulled == nil)
     #expect(run.messagesDropped == ["worker-3": ["late": 3]])
     #expect(run.memory["server"]?.residentBytes == 111 && run.memory["worker"] == nil)
-    // The four nodes with files.
-    #expect(run.memoryOverTime.map(\.step) == [1, 11])
-    #expect(run.memoryOverTime.map(\.proportionalBytes) == [200, 2200])
     // In ten steps the servers used 10, 11, 12 and 14 seconds and twice that; the last one is not honest.
     #expect(run.cpuSecondsPerStep["server"]?.machine == 1.2)
     #expect(run.cpuSecondsPerStep["server"]?.network == 2.4)
@@ -195,7 +192,6 @@ import Testing
     let parts: [Any] = [
       run, run.servers[0], run.workers[0], NodeSummary.Forgeries(),
       RunSummary.Memory(residentBytes: 0, proportionalBytes: 0),
-      RunSummary.MemoryAtStep(step: 0, proportionalBytes: 0),
     ]
     let fields = parts.flatMap { Mirror(reflecting: $0).children.compactMap(\.label) }
     #expect(fields.contains("modelsPerStep") && fields.contains("unusableExamples"))

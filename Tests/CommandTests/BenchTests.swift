@@ -34,16 +34,14 @@ import Testing
     // 35 models and 35 momentums of 64 + 40 bytes in a step, and 20 models for a gather every tenth. Requests and the
     // replies to them come on top, and a busy host has more of these.
     #expect((7_488..<2 * 7_488).contains(report.bytes))
-    #expect(report.ratio == report.step.median / (report.bytesSeconds + report.gradientsSeconds))
     let all = try #require(report.cpu["all"])
     let server = try #require(report.cpu["server"])
     #expect(all.total > server.total && server.machine > 0 && server.network > 0 && server.links > 0)
     for defence in [report.onOneMachine, report.acrossMachines] {
       #expect(defence.ratio == defence.largest / defence.undefendedLargest && defence.undefendedLargest > 0)
     }
-    #expect(report.memory.map(\.step) == [1, 20, 40] && report.memory[0].proportionalBytes > 0)
     #expect(report.secondsToFirstStep.median > 0)
-    for line in ["step / (bytes + gradients)", "checks, medians", "undefended", "seconds to the first step"] {
+    for line in ["MB in a step", "checks, medians", "undefended", "until the first step"] {
       #expect(report.text.contains(line), "\(report.text)")
     }
   }
@@ -76,7 +74,7 @@ import Testing
     #expect(report.rows.map(\.rule) == ["mda", "median after nnm", "mda", "median after nnm"])
     #expect(report.rows.map(\.inputs) == [5, 5, 7, 7] && report.rows.map(\.byzantine) == [1, 1, 2, 2])
     for row in report.rows {
-      #expect(row.dimension == 1000 && row.oneThread.median > 0 && row.oneThreadRatio > 0 && row.allThreadsRatio > 0)
+      #expect(row.dimension == 1000 && row.oneThread.median > 0 && row.allThreads.median > 0)
     }
   }
 
@@ -139,7 +137,7 @@ import Testing
   @Test func tables() throws {
     let result = try bench("aggregation", "--rule", "mda", "--inputs", "5", "--dimension", "10", "--seconds", "0.01")
     #expect(result.status == 0, "\(result.errors)")
-    #expect(result.output.contains("x copy"))
+    #expect(result.output.contains("ms, 1 thread"))
     #expect(result.errors.contains("[....................] 0/1  mda, n = 5"))
   }
 

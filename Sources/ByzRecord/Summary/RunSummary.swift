@@ -55,16 +55,6 @@ public struct RunSummary: Codable, Sendable {
     public var proportionalBytes: Int
   }
 
-  public struct MemoryAtStep: Codable, Sendable {
-    public var step: Int
-    public var proportionalBytes: Int
-
-    public init(step: Int, proportionalBytes: Int) {
-      self.step = step
-      self.proportionalBytes = proportionalBytes
-    }
-  }
-
   public var name: String
   /// The site that this summary is limited to; nil for the whole run. If set, all fields cover only that site's nodes.
   public var site: String? = nil
@@ -130,8 +120,6 @@ public struct RunSummary: Codable, Sendable {
   public var messagesDropped: [String: [String: Int]]
   /// Memory of the largest honest node of each role after the last step; empty for a simulated run.
   public var memory: [String: Memory]
-  /// Memory of all nodes together, at the first, the middle and the last step.
-  public var memoryOverTime: [MemoryAtStep]
   /// CPU time per step: of the costliest honest `server` and `worker`, and of all nodes (`all`).
   public var cpuSecondsPerStep: [String: CPUTime]
   public var seed: UInt64
@@ -320,7 +308,7 @@ struct SummaryBuilder {
       messagesSent: sent.mapValues(\.messages),
       bytesSent: sent.mapValues(\.bytes), modelsPerStep: modelsPerStep(summaries, steps),
       pulled: pulled(workers), messagesDropped: dropped(honest.values),
-      memory: roles.compactMapValues(maxMemory), memoryOverTime: memoryOverTime(summaries.values),
+      memory: roles.compactMapValues(maxMemory),
       cpuSecondsPerStep: cpu, seed: topology.seed, topologyDigest: topology.digestText,
       version: Version.current)
   }
@@ -417,13 +405,6 @@ struct SummaryBuilder {
     guard let resident = usage.map(\.residentBytes).max(), let proportional = usage.map(\.proportionalBytes).max()
     else { return nil }
     return RunSummary.Memory(residentBytes: resident, proportionalBytes: proportional)
-  }
-
-  private func memoryOverTime(_ nodes: some Collection<NodeSummary>) -> [RunSummary.MemoryAtStep] {
-    let samples = Dictionary(grouping: nodes.flatMap(\.usage), by: \.step)
-    return samples.filter { $0.value.count == nodes.count }.sorted { $0.key < $1.key }.map { step, samples in
-      RunSummary.MemoryAtStep(step: step, proportionalBytes: samples.reduce(0) { $0 + $1.proportionalBytes })
-    }
   }
 }
 

@@ -1,4 +1,3 @@
-import ByzSystem
 import Testing
 
 @testable import byzsgd_bench
@@ -24,19 +23,5 @@ import Testing
       try Timing.compare(for: 1e9, unless: { calls == 5 }, [{ calls += 1 }])
     }
     #expect(calls == 5)
-  }
-}
-
-@Suite(.timeLimit(.minutes(10))) struct BareLoopTests {
-  @Test(arguments: LocalAddresses.Medium.allCases) func movesFrames(over medium: LocalAddresses.Medium) throws {
-    let addresses = try LocalAddresses()
-    defer { addresses.remove() }
-    #expect(try BareLoop(address: try addresses.next(medium), frame: 100_000).secondsPerFrame(20) > 0)
-  }
-
-  @Test func saysWhatLibzmqRefuses() {
-    #expect(throws: Failure.self) {
-      try BareLoop(address: "ipc:///nowhere/at/all", frame: 10).secondsPerFrame(1)
-    }
   }
 }
