@@ -1,4 +1,3 @@
-import ByzSystem
 import Foundation
 import TestSupport
 import Testing
@@ -16,12 +15,10 @@ import Testing
     }
     try #require(try status("\(simulate) --run-directory attacked") == 0)
     try #require(try status("\(simulate) --set faults=null --run-directory honest") == 0)
-    #expect(try status("report honest --without-attack") == 64)
-    #expect(try status("report attacked --without-attack") == 0)
+    #expect(try status("report attacked --without-attack") == 64)
+    #expect(try status("report attacked honest") == 0)
     let page = try String(contentsOfFile: "\(directory.path)/report.html", encoding: .utf8)
-    let loss = try #require(RunFiles(path: "\(directory.path)/honest").summary().loss)
-    #expect(page.contains("Without the attack, the model has a test loss of \(readable(loss))."))
-    #expect(page.contains(">without attack</text>"))
+    #expect(page.contains("<h1>2 runs</h1>"))
   }
 
   @Test func otherDirectoriesAreRejected() throws {

@@ -7,8 +7,6 @@ import Foundation
 public struct ReportPage {
   public let runs: [RunHistory]
   private let sweep: SweepHistory?
-  /// The last of `runs`, if it is the first one without its attack.
-  private var baseline: RunHistory?
 
   /// More curves could not be told apart.
   private static let maxCurves = 8
@@ -17,14 +15,6 @@ public struct ReportPage {
   public init(_ runs: [RunHistory]) {
     self.runs = runs.distinctlyNamed
     sweep = nil
-  }
-
-  /// A report about `run`, whose charts also show `baseline`, the same run without attack.
-  public init(_ run: RunHistory, baseline: RunHistory) {
-    var runs = [run, baseline]
-    runs[1].name = "without attack"
-    self.init(runs)
-    self.baseline = baseline
   }
 
   /// A report about a sweep and all its runs.
@@ -36,7 +26,7 @@ public struct ReportPage {
   private var title: String { sweep?.title ?? runs.map(\.name).joined(separator: ", ") }
 
   /// The run that the page describes in detail; nil if it only compares runs.
-  private var subject: RunHistory? { (runs.count == 1 && sweep == nil) || baseline != nil ? runs[0] : nil }
+  private var subject: RunHistory? { runs.count == 1 && sweep == nil ? runs[0] : nil }
 
   /// The runs with curves, as many as the figures can show.
   private var shown: [RunHistory] {
@@ -101,7 +91,7 @@ public struct ReportPage {
     var figures = figures[...]
     let diagnosis = subject?.diagnosis()
     let overview = subject.map {
-      RunOverview(run: $0, diagnosis: diagnosis, baseline: baseline, figure: figures.popFirst())
+      RunOverview(run: $0, diagnosis: diagnosis, figure: figures.popFirst())
     }
     let first = sweep?.markup ?? overview?.markup ?? comparison
     var fragments = [Fragment(id: "result", content: first)]
@@ -138,7 +128,7 @@ public struct ReportPage {
       fragments.append(Fragment(id: "summary", content: "\(tables)"))
       add("counters", "Counters", summary.counterLines.map { "\($0.asSentence)" })
     }
-    if sweep != nil || baseline != nil { fragments.append(Fragment(id: "runs", content: comparison)) }
+    if sweep != nil { fragments.append(Fragment(id: "runs", content: comparison)) }
     return fragments
   }
 
@@ -201,8 +191,7 @@ public struct ReportPage {
         """
     }
     let noun = runs.count == 1 ? "run" : "runs"
-    let heading: Markup =
-      sweep == nil && baseline == nil ? "<h1>\(runs.count) runs</h1>" : "<h2>\(runs.count) \(noun)</h2>"
+    let heading: Markup = sweep == nil ? "<h1>\(runs.count) runs</h1>" : "<h2>\(runs.count) \(noun)</h2>"
     return "\(heading)\(htmlTable(["run", "outcome", "result", "rule", "injected faults"], rows))"
   }
 

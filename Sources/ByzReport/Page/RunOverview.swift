@@ -8,8 +8,6 @@ import Foundation
 struct RunOverview {
   let run: RunHistory
   let diagnosis: Diagnosis?
-  /// The same run without its faults.
-  let baseline: RunHistory?
   let figure: Figure?
 
   var markup: Markup {
@@ -23,8 +21,7 @@ struct RunOverview {
 
   private var result: String {
     guard let summary = run.summary else { return "Step \(run.step) of \(run.topology.training.steps)." }
-    let comparison = baseline?.summary.map { " Without the attack, \($0.resultClause)." }
-    return summary.resultClause.asSentence + (comparison ?? "")
+    return summary.resultClause.asSentence
   }
 
   private var injectedCount: Int { diagnosis?.incidents.count(where: \.isInjected) ?? 0 }

@@ -42,7 +42,7 @@ struct ReportCommand: Command {
   @Option(help: "With --page: its port. Default: 8710, or any free port if that is in use.")
   var port: UInt16?
 
-  @Flag(help: "Simulate the run again without its injected faults, and show both. This trains a second model.")
+  @Flag(help: .private)
   var withoutAttack = false
 
   @Option(
@@ -51,17 +51,14 @@ struct ReportCommand: Command {
       valueName: "axis"))
   var panels: [String] = []
 
-  @OptionGroup var code: CodeOption
-
   func perform() throws -> Int32 {
-    try require(withoutAttack || code.files.isEmpty, "--code is only for --without-attack")
-    try require(!withoutAttack || !page, "--without-attack cannot be combined with --page")
+    try require(!withoutAttack, "--without-attack: run byzsgd simulate with --set 'faults={}', and pass both runs")
     let drawsSweep = runs.contains(where: SweepHistory.isThere) && [.html, .svg].contains(format)
     try require(panels.isEmpty || drawsSweep, "--panels is only for the figures of a sweep, as html or svg")
     if page { return try servePage() }
     try checkOutputName()
     try require(port == nil, "--port is only for --page")
-    guard let report = try withoutAttack ? compare() : checkingUsage(read) else { return ExitStatus.interrupted }
+    let report = try checkingUsage(read)
     for problem in report.runs.flatMap(\.problems) { note(problem.sanitized(atMost: 4_000)) }
     let written = try checkingUsage { try write(report) }
     return try finish(printing: written.map { "\($0)\n" }.joined())
@@ -93,15 +90,6 @@ struct ReportCommand: Command {
     note("The page is at \(page.address) until you press Ctrl-C.")
     while !interruption.isRaised { Thread.sleep(forTimeInterval: 0.1) }
     return ExitStatus.completed
-  }
-
-  /// The run beside the same run without attack; nil if the user has interrupted that.
-  private func compare() throws -> ReportPage? {
-    let isOneRun = runs.count == 1 && !runs.contains(where: SweepHistory.isThere)
-    try require(isOneRun, "--without-attack repeats one run; pass only its directory")
-    let run = try checkingUsage(read).runs[0]
-    let baseline = try BaselineRun(of: run, code: code).simulate()
-    return baseline.summary?.outcome == .interrupted ? nil : ReportPage(run, baseline: baseline)
   }
 
   private func read() throws -> ReportPage {
