@@ -8,34 +8,19 @@ package enum Vocabulary: String {
     switch self {
     case .command:
       [
-        "fetch": "it is now 'byzsgd collect --kubernetes'", "page": "it is now 'byzsgd report --page'",
         "verdict": "save the model with 'byzsgd export', and judge it with 'byzsgd evaluate --require'",
-        "bench": "the summary of 'byzsgd launch' has a run's speed. For comparisons, run "
-          + "'scripts/build' in a clone of the project, and then '.build/release/byzsgd-bench --help'",
       ]
     case .field:
       [
-        "figure": "in a grid, it is now 'metric'",
         "training.mode": "set the top-level field 'protocol' to agreed (the default), paper or synchronous",
         "quorum.signatures": "leave it out, since the default protocol signs; 'protocol: paper' does not",
         "quorum.agreement": "leave it out, since the default protocol agrees on inputs; 'protocol: paper' does not",
         "launch.files": "move the program and these files into a directory of their own, which is sent as a whole",
         "model.process": "each worker now has its own Python process, so leave it out",
-        "simulation.loop_ends": "use 'simulation.leaves'",
         "quorum.delta_floor_ms": "Delta is no longer measured; set 'quorum.delta_ms'",
         "training.pull": "synchronous runs now always use the filters; 'protocol: agreed' checks models by hashes",
-        "training.lipschitz_batch": "the Lipschitz filter now always uses a step's own mini-batch, so leave it out",
       ]
-    case .fault, .attack:
-      [
-        "constant": "use 'smoothed-fang:window=0,disguise=1', which also keeps to one direction",
-        "dead-units": "use 'lock-out', a stronger attack on hidden units",
-        "inflation": "use 'burst-inflation:every=0,weight=1,window=20', which does the same",
-        "far-inflation": "use 'burst-inflation'",
-        "dark-inflation": "use 'resonant-inflation'", "disguised-inflation": "use 'resonant-inflation'",
-        "dark-growth": "use 'resonant-growth'", "disguised-growth": "use 'resonant-growth'",
-      ]
-    case .rule, .preAggregation, .partition: [:]
+    case .rule, .fault, .attack, .preAggregation, .partition: [:]
     }
   }
 

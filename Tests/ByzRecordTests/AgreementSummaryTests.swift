@@ -105,12 +105,4 @@ import Testing
     let history = RunHistory(of: topology, in: directory).updated()
     #expect(AgreementSummary(of: history, servers: servers, workers: [], modelSpread: 0.01)?.equalSteps == 9)
   }
-
-  @Test func aRunOfAnOlderVersionIsRefused() throws {
-    let older = TemporaryDirectory()
-    let text = try Topology(yaml: Self.text, file: "test.yaml").yaml
-    try older.write(text.replacing("run_id: null\n", with: ""), to: "topology.yaml")
-    let failure = #expect(throws: RunDirectoryFailure.self) { try RunDirectory(path: older.path).readTopology() }
-    #expect(failure?.description.contains("an older version of byzsgd") == true)
-  }
 }

@@ -42,10 +42,6 @@ import Testing
       "training.pull: unknown key; synchronous runs now always use the filters; 'protocol: agreed' checks models by "
         + "hashes"),
     Mistake(
-      6, "  lipschitz_batch: same",
-      "training.lipschitz_batch: unknown key; the Lipschitz filter now always uses a step's own mini-batch, so "
-        + "leave it out"),
-    Mistake(
       18, "quorum: {delta_ms: -1}", "quorum.delta_ms: must be an integer from 0 to 86400000, not '-1'"),
     Mistake(
       18, "quorum: {delta_ms: 86400001}", "quorum.delta_ms: must be an integer from 0 to 86400000, not '86400001'"),

@@ -149,7 +149,6 @@ import Testing
   @Test(arguments: [
     (["--set", "servers.byzantine=0", "--set", "workers.byzantine=0"], "there is nothing to attack"),
     (["--attacks", "reverse"], "there is no attack 'reverse'; did you mean 'reversed'?"),
-    (["--attacks", "inflation:window=0"], "there is no attack 'inflation'; use 'burst-inflation:"),
     (["--rules", "mda,medain"], "medain"),
     (["--settings", "training.batch"], "expected FIELD=VALUE,VALUE"),
     (["--settings", "workers.count=7,8"], "only fields of training and quorum"),

@@ -62,20 +62,7 @@ import Testing
     }
   }
 
-  @Test(arguments: [("fetch", "collect --kubernetes"), ("page", "report --page")])
-  func aRetiredCommandNamesItsSuccessor(name: String, successor: String) throws {
-    let result = try Program.run(name)
-    #expect(result.status == 64)
-    #expect(result.errors == "byzsgd: there is no command '\(name)'; it is now 'byzsgd \(successor)'\n")
-  }
-
   @Test func theRetiredVerdictNamesBothSuccessors() throws {
     #expect(try Program.run("verdict").errors.contains(#/byzsgd export.*byzsgd evaluate --require/#))
-  }
-
-  @Test func theRetiredBenchmarksNameTheirProgram() throws {
-    let result = try Program.run("bench", "step")
-    #expect(result.status == 64)
-    #expect(result.errors.contains("'.build/release/byzsgd-bench --help'"), "\(result.errors)")
   }
 }

@@ -228,12 +228,6 @@ extension RunDirectory {
     guard let text = String(validating: data, as: UTF8.self) else {
       throw RunDirectoryFailure(description: "cannot read \(topology): not UTF-8 text")
     }
-    // byzsgd writes all fields that it knows, up to the section `simulation`.
-    if text.contains("\nsimulation:\n"), !text.contains("\nrun_id:") {
-      throw RunDirectoryFailure(
-        description: "\(topology) has no run_id, so an older version of byzsgd has written this run. Use that version "
-          + "to read or resume it, or to export its model, which a new run can take as initial_model")
-    }
     return try Topology(yaml: text, file: topology, overriding: assignments, faults: faults)
   }
 }

@@ -69,11 +69,6 @@ package struct SweepResults: Codable, Sendable {
 
   /// - Parameter directory: a sweep's directory, which may be untrusted.
   static func read(in directory: String) throws -> SweepResults {
-    guard access("\(directory)/\(fileName)", F_OK) == 0 else {
-      throw Failure(
-        description: "\(directory) has no \(fileName), so an earlier version has made this sweep; report it with that "
-          + "version, or repeat the sweep")
-    }
     let text = try RunDirectory.text(of: fileName, inSweep: directory)
     guard let results = try? JSONDecoder().decode(Self.self, from: Data(text.utf8)), results.isConsistent else {
       throw Failure(description: "\(directory)/\(fileName) is damaged; repeat the sweep's command to write it again")
