@@ -1,4 +1,3 @@
-import ByzAggregation
 import ByzProtocol
 
 /// A faulty node: an honest machine whose events and actions pass through one or more faults.

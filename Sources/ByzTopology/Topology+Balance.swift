@@ -4,25 +4,13 @@ import ByzWorkload
 
 /// The settings that make the updates of different sites alike.
 extension Topology {
-  package static let nonIIDDataGuide = "Documentation/guides/non-iid-data.md"
+  private static let nonIIDDataGuide = "Documentation/guides/non-iid-data.md"
 
   /// The field of `training` that makes workers draw their examples by class.
   var balanceKey: String { training.publicExamples == nil ? "balance" : "public_examples" }
 
   /// Why this run cannot have that field, as a sentence; nil if it can.
   var balanceProblem: String? { (training.balance == .classes ? balanceObstacle : nil) ?? publicExamplesObstacle }
-
-  /// What else this run can do about classes that differ between sites, as a sentence; nil for nothing.
-  package var balanceAdvice: String? {
-    guard training.publicExamples == nil, training.privacy == nil, !(model is AnalyticProblem) else { return nil }
-    let condition = model.python == nil ? "" : " with byzsgd.train"
-    if training.balance == .classes {
-      return "training.public_examples gives every site a few examples of each class; see \(Self.nonIIDDataGuide)"
-    }
-    let remedy = drawsOwnBatches ? "a WeightedRandomSampler in the program" : "'training.balance: classes'\(condition)"
-    return "\(remedy) makes their momentums more alike, but changes what the model's probabilities mean; see "
-      + Self.nonIIDDataGuide
-  }
 
   /// What `training.examples_per_round` costs a site, as a sentence; nil without that field.
   package var equalWorkCaveat: String? {

@@ -84,18 +84,6 @@ import Testing
     #expect(try #require(run.scheduleChange(to: longer, after: 500)).contains(message))
   }
 
-  @Test(arguments: [
-    ("dirichlet:alpha=1", "none", true), ("dirichlet:alpha=1", "classes", false), ("sizes:exponent=1", "none", false),
-    ("classes:count=1", "none", false),
-  ]) func checkSuggestsBalanceWhereItHelps(partition: String, balance: String, suggests: Bool) throws {
-    let path = "\(Repository.root)/topologies/mnist.yaml"
-    let topology = try TopologyFile(path: path).read(overriding: [
-      "data.partition=\(partition)", "training.balance=\(balance)",
-    ])
-    let shares = try #require(TopologyReport(topology, file: path).shares)
-    #expect(shares.contains("training.balance: classes") == suggests)
-  }
-
   @Test func checkWarnsOfRepeatedNoise() throws {
     let topology = try read(["model={flower: app}", "training.examples_per_round=100"])
     #expect(TopologyReport(topology, file: "t.yaml").overview.contains("each time spends its budget again"))

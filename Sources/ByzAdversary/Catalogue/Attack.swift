@@ -1,4 +1,3 @@
-import ByzAggregation
 import ByzNumerics
 import ByzProtocol
 import ByzText

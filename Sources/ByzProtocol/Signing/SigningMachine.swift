@@ -1,4 +1,3 @@
-import ByzAggregation
 
 /// Wraps a node's machine if vectors are signed. The wrapped machine knows nothing of signatures.
 ///

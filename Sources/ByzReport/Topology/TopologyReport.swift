@@ -239,13 +239,9 @@ public struct TopologyReport {
 
   /// How the training examples are divided among the workers. Nil if the shares are equal or unknown, as on a host
   /// without the data. May start the user's program.
-  public var shares: String? { trainingData.text }
-
-  /// The text of `shares`, and the number of examples per class for each worker that it lists.
-  private var trainingData: (text: String?, counts: [[Int]]) {
+  public var shares: String? {
     let shown = topology.quorums.workerIDs.prefix(Self.maxShares)
     var problem: (any Error)?
-    var counts: [[Int]] = []
     let lines = shown.compactMap { worker -> String? in
       var known: [Int]?
       let run = WorkloadRun(of: worker, in: topology)
@@ -253,7 +249,6 @@ public struct TopologyReport {
         problem = problem ?? error
       }
       guard let classes = known else { return nil }
-      counts.append(classes)
       let total = classes.reduce(0, +)
       if classes.count == 1 { return "  \(worker): \(total) examples" }
       let parts = classes.enumerated().filter { $0.element > 0 }.sorted {
@@ -264,19 +259,10 @@ public struct TopologyReport {
       return "  \(worker): \(total) examples, \(named.joined(separator: ", "))\(others)"
     }
     // Only an error of the user's program is shown. For other models, the data files may not be on this host.
-    if lines.isEmpty { return (topology.model.python == nil ? nil : problem.map { "training data: \($0)" }, []) }
+    if lines.isEmpty { return topology.model.python == nil ? nil : problem.map { "training data: \($0)" } }
     let hidden = workers.count - shown.count
     let more = hidden > 0 ? ["  and \(hidden) more workers"] : []
-    return ((["training data:"] + lines + more + balanceHint(for: counts)).joined(separator: "\n"), counts)
-  }
-
-  private func balanceHint(for counts: [[Int]]) -> [String] {
-    let skew = ClassSkew(of: counts)
-    let helps = topology.training.balance == .none ? skew.isReducedByBalance : skew.remainsAfterBalance
-    guard workers.byzantine > 0, helps, let advice = topology.balanceAdvice else {
-      return []
-    }
-    return ["hint: the workers see their classes with different frequencies, which helps attackers; \(advice)"]
+    return (["training data:"] + lines + more).joined(separator: "\n")
   }
 
   private static let maxShares = 20
@@ -386,9 +372,8 @@ extension TopologyReport {
   /// A report that fits on one screen. It omits most fields, so it is not enough to review another organisation's
   /// topology.
   public var overview: String {
-    let hint = topology.model.python == nil ? balanceHint(for: trainingData.counts).first : nil
     let more = "--all adds every field, guarantee and cost; read it if others wrote this file"
-    let parts = [briefTolerance, briefTraining, briefCosts, code(listing: 8), warnings, hint, digest, more]
+    let parts = [briefTolerance, briefTraining, briefCosts, code(listing: 8), warnings, digest, more]
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
 
