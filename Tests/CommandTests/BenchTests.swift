@@ -163,8 +163,10 @@ import Testing
 
   /// Before the first launch, and in the middle of it.
   @Test(.timeLimit(.minutes(10)), arguments: [false, true]) func canBeInterrupted(inALaunch: Bool) throws {
-    let run = try Running(["step", topology, "--set", "training.steps=1000000"], program: Program.benchPath)
-    #expect(run.waits(for: "0/45"))
+    // A signal that arrives while a launch is being prepared takes effect after that launch.
+    let steps = inALaunch ? 1_000_000 : 100
+    let run = try Running(["step", topology, "--set", "training.steps=\(steps)"], program: Program.benchPath)
+    #expect(run.waits(for: "0/12"))
     while inALaunch && !isListening("server-0", of: run.process.processIdentifier) { sched_yield() }
     run.process.interrupt()
     let result = try run.wait()

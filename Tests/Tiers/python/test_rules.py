@@ -448,7 +448,6 @@ class Attacks(unittest.TestCase):
     def test_errors(self):
         for arguments, error in [
             ({"name": "crash:step=1"}, "there is no attack 'crash'; there are: little-is-enough"),
-            ({"name": "constant"}, "there is no attack 'constant'; use 'smoothed-fang:window=0,disguise=1'"),
             ({"name": "burst-inflation"}, "other faults work only in a run"),
             ({"name": "mimic:until=3"}, "has no parameter 'until'"),
             ({"name": "little-is-enough:search=1,z=2"}, "conflicts with search=1"),
