@@ -1,4 +1,3 @@
-import ByzNumerics
 import ByzText
 
 /// An aggregation rule and its pre-aggregations, as in a topology.

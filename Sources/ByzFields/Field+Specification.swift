@@ -1,5 +1,4 @@
 import ByzAggregation
-import ByzNumerics
 import ByzText
 
 extension Field {

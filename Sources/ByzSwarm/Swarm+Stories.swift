@@ -1,6 +1,5 @@
 import ByzAdversary
 import ByzProtocol
-import ByzText
 import ByzTopology
 
 /// A *story* is a drawn scenario whose failures come in a certain order. Some bugs of recovery need four or five things

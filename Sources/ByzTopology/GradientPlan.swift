@@ -1,4 +1,3 @@
-import ByzNumerics
 import ByzProtocol
 import ByzWorkload
 

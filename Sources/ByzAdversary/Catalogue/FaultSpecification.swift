@@ -1,5 +1,3 @@
-import ByzAggregation
-import ByzNumerics
 import ByzText
 
 /// The fault of a node as a topology or `--fault` gives it: `reversed:scale=10`, or several joined by plus signs,

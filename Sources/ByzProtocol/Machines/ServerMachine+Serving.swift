@@ -1,4 +1,3 @@
-import ByzNumerics
 
 /// Which model a request gets (`ModelService`).
 extension ServerMachine {

@@ -1,4 +1,3 @@
-import ByzAggregation
 import ByzNumerics
 
 /// Catching up, for a server that cannot finish its step: it was slow, disconnected or restarted, or a worker has

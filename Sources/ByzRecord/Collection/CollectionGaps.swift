@@ -1,6 +1,5 @@
 import ByzProtocol
 import ByzSystem
-import ByzText
 import ByzTopology
 
 /// What `collect` has missed. A partner can withhold files or present old ones, so the directory keeps this for those

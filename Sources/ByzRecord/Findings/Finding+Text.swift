@@ -1,5 +1,4 @@
 import ByzMetrics
-import ByzProtocol
 import ByzSystem
 import ByzText
 import Foundation

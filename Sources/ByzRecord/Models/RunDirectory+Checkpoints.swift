@@ -140,14 +140,3 @@ extension RunDirectory {
     }
   }
 }
-
-extension Workload {
-  /// All tensors but the statistics, which come last.
-  fileprivate var trainedTensors: [ParameterShape] {
-    var rest = dimension - statistics
-    return tensors.prefix { tensor in
-      rest -= tensor.count
-      return rest >= 0
-    }
-  }
-}

@@ -1,4 +1,3 @@
-import ByzText
 import ByzTopology
 
 extension TopologyReport {

@@ -1,4 +1,3 @@
-import ByzFields
 import ByzText
 
 /// ZeroMQ addresses: `tcp://host:port` and `ipc://path`.

@@ -1,6 +1,5 @@
 import ByzAggregation
 import ByzFields
-import ByzNumerics
 import ByzProtocol
 import ByzPython
 import ByzText

@@ -5,7 +5,6 @@ import ByzNode
 import ByzProtocol
 import ByzRecord
 import ByzSystem
-import ByzText
 import ByzTopology
 import Foundation
 

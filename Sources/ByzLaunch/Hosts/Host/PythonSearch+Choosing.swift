@@ -1,4 +1,3 @@
-import ByzFields
 import ByzPython
 import ByzSystem
 import ByzText

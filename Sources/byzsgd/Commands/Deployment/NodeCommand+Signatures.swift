@@ -1,7 +1,6 @@
 import ByzKeys
 import ByzNode
 import ByzProtocol
-import ByzRecord
 import ByzSystem
 import ByzText
 import ByzTopology
