@@ -8,7 +8,7 @@ package enum Vocabulary: String {
     switch self {
     case .command:
       [
-        "verdict": "save the model with 'byzsgd export', and judge it with 'byzsgd evaluate --require'",
+        "verdict": "save the model with 'byzsgd export', and judge it with 'byzsgd evaluate --require'"
       ]
     case .field:
       [

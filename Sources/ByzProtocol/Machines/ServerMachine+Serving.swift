@@ -1,4 +1,3 @@
-
 /// Which model a request gets (`ModelService`).
 extension ServerMachine {
   /// Answers a request with the model of `first`, so that a worker that asks several servers gets models of one step.

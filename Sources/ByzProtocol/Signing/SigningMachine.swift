@@ -1,4 +1,3 @@
-
 /// Wraps a node's machine if vectors are signed. The wrapped machine knows nothing of signatures.
 ///
 /// A vector is sent only if the node may sign it (`SigningGuard`). Every few steps, the node reports to the servers
