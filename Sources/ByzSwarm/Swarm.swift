@@ -46,12 +46,13 @@ public enum Swarm {
   }
 
   static func scenario(of kind: Kind, seed: UInt64, steps: Int? = nil) -> Topology {
+    var draw = Draw(seed: seed).stream(.length)
     switch kind {
     case .synchronous: return synchronousScenario(seed: seed, steps: steps)
     case .agreed: return agreeingScenario(seed: seed, steps: steps)
-    case .paper, .hostile: return scenario(seed: seed, steps: steps, isAgreed: kind == .hostile)
+    case .paper: return scenario(seed: seed, steps: steps)
+    case .hostile: return scenario(seed: seed, steps: steps ?? draw.length(), isAgreed: true)
     case .mixed:
-      var draw = Draw(seed: seed).stream(.length)
       let kind: Kind = draw.happens(0.7) ? .agreed : draw.pick([.paper, .synchronous, .hostile])
       return scenario(of: kind, seed: seed, steps: steps ?? draw.length())
     }

@@ -16,7 +16,7 @@ import Testing
   }
 
   private static let attempts = [
-    Attempt(bug: .unreportedEarlyVectors, faults: "{worker-2: 'equivocation:ahead=40'}", slow: "{}"),
+    Attempt(bug: .unreportedEarlyVectors, faults: "{server-2: 'equivocation:ahead=40'}", slow: "{}"),
     // Only one worker receives the same model as the accomplice, and reports it first.
     Attempt(
       bug: .firstSignature, faults: "{server-4: split, worker-3: forged-signatures}", slow: "{worker-0: 5, worker-2: 5}"
@@ -24,7 +24,7 @@ import Testing
     // The first server falls behind repeatedly, and continues with the first models that it receives.
     Attempt(
       bug: .disguisedCheckpoint, faults: "{server-1: false-checkpoint}",
-      slow: "{server-0: 40, server-2: 3, server-3: 3, server-4: 3}"),
+      slow: "{server-0: 40}"),
   ]
 
   private func violations(_ attempt: Attempt, seed: UInt64, planting bug: PlantedBug?) throws -> [Violation] {
@@ -35,7 +35,7 @@ import Testing
         training: {steps: 70, gather_every: 35, batch: 1}
         servers: {count: 5, byzantine: 1}
         workers: {count: 4, byzantine: 1}
-        quorum: {grace_ms: 2, retry_ms: 5, linger_ms: 10000000}
+        quorum: {grace_ms: 2, delta_ms: 2, retry_ms: 5, linger_ms: 10000000}
         faults: \(attempt.faults)
         simulation: {delay_ms: {from: 0.1, to: 1}, slow_ms: \(attempt.slow)}
         """, file: "evasion.yaml")
@@ -45,7 +45,6 @@ import Testing
   @Test(arguments: attempts) func equivocatingNodesAreConvicted(attempt: Attempt) throws {
     let seeds = 1...6 as ClosedRange<UInt64>
     #expect(try seeds.allSatisfy { try violations(attempt, seed: $0, planting: nil).isEmpty })
-    // Servers that agree on inputs all use the same of two vectors, so that hiding the other one does no harm.
     let found = try seeds.flatMap { try violations(attempt, seed: $0, planting: attempt.bug) }
     #expect(!found.isEmpty && found.allSatisfy { $0.invariant == .accountability }, "\(found)")
   }

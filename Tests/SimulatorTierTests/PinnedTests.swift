@@ -40,7 +40,7 @@ import Testing
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 27) }
+  @Test func allArePinned() { #expect(Self.names.count == 28) }
 
   @Test(arguments: [
     ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),
@@ -51,6 +51,7 @@ import Testing
     ("finished-synchronous-servers-keep-complaining", .echoedComplaints, .liveness),
     ("server-restarts-after-signing-its-final-model", .forgottenFinalModel, .liveness),
     ("one-server-survives-an-outage", .frozenClaims, .rollback),
+    ("too-few-servers-ahead-for-a-median", .unforwardedModels, .liveness),
     ("servers-divided-by-replayed-models", .newestCheckpointsOnly, .liveness),
   ])
   func aScenarioStillShowsItsBug(name: String, bug: PlantedBug, invariant: Violation.Invariant) throws {

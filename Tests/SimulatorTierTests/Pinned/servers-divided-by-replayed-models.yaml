@@ -1,16 +1,16 @@
 # Honest servers stop at different steps, and server-5 returns late. Meanwhile the attackers give each of the others
 # signed models of another late step, and then fall silent. Too few servers could still propose the common step 10.
-seed: 14
+seed: 1
 model: {analytic: quadratic, dimension: 2, noise: 1}
 training: {steps: 25, learning_rate: 0.1}
 checkpoint: {every: 10}
 protocol: agreed
 servers: {count: 8, byzantine: 2}
 workers: {count: 4, byzantine: 1}
-quorum: {retry_ms: 20, grace_ms: 10, start_grace_ms: 20}
+quorum: {retry_ms: 20, grace_ms: 10, start_grace_ms: 20, delta_ms: 2}
 faults: {server-6: divide, server-7: divide}
 simulation:
-  gradient_ms: 50
+  gradient_ms: 48
   restarts:
     - {node: server-0, at_ms: 720, after_ms: 300, disk: true}
     - {node: server-1, at_ms: 720, after_ms: 300, disk: true}
