@@ -263,6 +263,15 @@ class Results(Directory):
         both = byzsgd.figures({"with a/b <": run, "other": run})
         self.assertIn("with a b &lt;", both["loss"])
 
+    def test_a_notebook_names_unexpected_findings(self):
+        os.makedirs("run/nodes")
+        workers = [{"id": "worker-0", "honest": True}, {"id": "worker-1", "honest": False}]
+        findings = [{"late_worker": {"node": worker["id"]}} for worker in workers]
+        pathlib.Path("run/summary.json").write_text(json.dumps({"workers": workers, "findings": [*findings, 7]}))
+        page = byzsgd.Run("run")._repr_html_()
+        self.assertIn("late_worker (worker-0)", page)
+        self.assertNotIn("late_worker (worker-1)", page)
+
     def test_a_sweep(self):
         with open("small.yaml", "w") as file:
             json.dump(SMALL, file)

@@ -90,8 +90,10 @@ def html_of_run(run: Results, summary: Any) -> str:
     parts = [text(summary.get("outcome"))] + [
         f"{name} {text(summary[name])}" for name in ("steps", "accuracy", "loss") if summary.get(name) is not None
     ]
-    notes = [note for key in ("reasons", "findings", "warnings") for note in listed(summary, key)]
+    notes = [note for key in ("reasons", "warnings") for note in listed(summary, key)]
     nodes = [node for key in ("servers", "workers") for node in listed(summary, key) if isinstance(node, dict)]
+    healthy = [node.get("id") for node in nodes if node.get("honest") and node.get("id") not in listed(summary, "lost")]
+    notes += finding_notes(listed(summary, "findings")[:MAX_CELLS], healthy)
     columns = [
         name
         for name in ("id", "fault", "step", "accuracy", "loss", "selected", "arrived")
@@ -110,6 +112,17 @@ def html_of_run(run: Results, summary: Any) -> str:
 def html_of_sweep(sweep: Results, caption: str, rows: Iterable[list[Any]]) -> str:
     """The table, and the curves of all combinations."""
     return f"<p>{text(caption)}</p>{table(rows)}{curve(sweep)}"
+
+
+def finding_notes(findings: list[Any], healthy: list[Any]) -> list[str]:
+    """Names the findings of which the terminal warns: not that a faulty or lost node stands out."""
+    names = []
+    for finding in findings:
+        for kind, values in finding.items() if isinstance(finding, dict) else []:
+            node = values.get("node") if isinstance(values, dict) else None
+            if node is None or node in healthy or kind == "late_attacker":
+                names.append(f"finding: {kind} ({node or 'the model'})")
+    return names and [*names, 'See summary["findings"] for the numbers, and Documentation/reference/findings.md.']
 
 
 def listed(summary: dict[str, Any], key: str) -> list[Any]:
