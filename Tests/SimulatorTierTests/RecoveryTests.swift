@@ -141,7 +141,7 @@ import Testing
         training: {steps: 60, batch: 1, gather_every: 60}
         servers: {count: 8, byzantine: 2}
         workers: {count: 7, byzantine: 1}
-        quorum: {start_grace_ms: 20, retry_ms: 20, grace_ms: 0, linger_ms: 100000}
+        quorum: {start_grace_ms: 20, retry_ms: 20, grace_ms: 0, delta_ms: 10, linger_ms: 100000}
         checkpoint: {every: 5}
         faults: {server-6: complain, server-7: complain, worker-6: complain}
         simulation:
