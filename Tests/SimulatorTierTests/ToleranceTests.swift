@@ -80,9 +80,7 @@ import Testing
 
   @Test func oneOfThreeSynchronousSitesCan() throws {
     let fields =
-      ["servers", "workers"].map { "\($0)={count: 3, byzantine: 1}" } + [
-        "protocol=synchronous"
-      ]
+      ["servers", "workers"].map { "\($0)={count: 3, byzantine: 1}" } + ["protocol=synchronous", "training.steps=400"]
     let attacked = try topology(Self.digits, fields, fault: "wedge", of: [.server(2), .worker(2)])
     #expect(!attacked.tolerance(of: attacked.faults.keys).mayLie)
     #expect(try #require(run(attacked).accuracy) < 0.85)
