@@ -16,6 +16,16 @@ extension Topology {
   /// Whether the model's tensors are known. Without them, the digest and the costs of a step are unknown.
   public var isDescribed: Bool { model.isDescribed }
 
+  /// Why a synchronous run cannot check this model; nil if it can, and in other protocols.
+  var filterProblem: String? {
+    guard isSynchronous, model.hasOwnOptimizer || model.usesStatistics else { return nil }
+    let reason =
+      model.hasOwnOptimizer
+      ? "check models by the learning rate, which a program with its own optimizer does not use"
+      : "check only trained tensors, and this model also has others, such as running means"
+    return "the filters of a synchronous run \(reason); use protocol: agreed"
+  }
+
   /// The same run with `model`, the result of `Workload.described(seed:)`.
   ///
   /// - Throws: errors in the combination of program and topology.
@@ -25,13 +35,7 @@ extension Topology {
     if let problem = described.balanceProblem {
       throw TopologyError(problems: ["training.\(balanceKey): \(problem)"])
     }
-    if protocolKind == .synchronous, model.hasOwnOptimizer || model.usesStatistics {
-      let reason =
-        model.hasOwnOptimizer
-        ? "check models by the learning rate, which a program with its own optimizer does not use"
-        : "check only trained tensors, and this model also has others, such as running means"
-      throw TopologyError(problems: ["protocol: the filters of a synchronous run \(reason); use protocol: agreed"])
-    }
+    if let problem = described.filterProblem { throw TopologyError(problems: ["protocol: \(problem)"]) }
     let unfit = faults.sorted { $0.key < $1.key }.compactMap { node, fault in
       FaultCatalogue.violation(of: fault, on: model.trainedTensors).map { "faults.\(node): \($0)" }
     }

@@ -31,7 +31,7 @@ import Testing
 
   /// Launchers write all fields. Real runs don't warn about the section `simulation`.
   @Test(arguments: [Examples.documented, Examples.smallest, own]) func defaultsAreNot(text: String) throws {
-    for settings in [[], [Self.synchronous], ["simulation.gradient_ms=7"]] {
+    for settings in [[], ["simulation.gradient_ms=7"]] + (text == Self.own ? [] : [[Self.synchronous]]) {
       let topology = try Examples.read(text, set: settings)
       #expect(topology.ignoredFields == [])
       #expect(try Examples.read(topology.yaml).ignoredFields == [])

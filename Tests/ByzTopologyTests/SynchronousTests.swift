@@ -1,3 +1,4 @@
+import ByzFields
 import ByzProtocol
 import Testing
 
@@ -55,6 +56,18 @@ import Testing
 
   @Test(arguments: mistakes) func errorsAreReported(mistake: Mistake) {
     #expect(Examples.problems(line: mistake.line, mistake.text) == ["mnist.yaml:\(mistake.line): \(mistake.message)"])
+  }
+
+  @Test(arguments: ["optimizer: own", "statistics: {m: [4]}"])
+  func aProgramThatCannotUseTheFiltersIsRefused(field: String) throws {
+    let model = "model={python: own.py, loss: l, tensors: {w: [2]}, \(field)}"
+    let problem = try #require(Examples.problems(Self.minimal, set: [model]).first)
+    #expect(problem.contains("protocol: the filters of a synchronous run check "))
+    // Usually, only the running program says what it has.
+    let described = try Examples.read(Self.minimal, set: [model, "protocol=paper", "servers={count: 1}"]).model
+    let topology = try Examples.read(Self.minimal)
+    let error = #expect(throws: TopologyError.self) { try topology.described(by: described) }
+    #expect(error?.description.contains("the filters of a synchronous run") == true)
   }
 
   // MARK: Numbers of nodes

@@ -126,6 +126,7 @@ extension Topology {
     leftToProgram = Set(ProgramDefault.allCases.filter { training.section[$0.rawValue].value == nil })
     self = computing(with: self.model(of: nil))
     if let problem = privacyProblem { training.section["privacy"].report(problem) }
+    if let problem = filterProblem { root[.protocol].report(problem) }
     if let problem = balanceProblem { training.section[balanceKey].report(problem) }
     try problems.throwIfAny()
   }
