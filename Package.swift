@@ -42,7 +42,7 @@ let package = Package(
     // The square root of a Double is libm's where nothing else has linked it.
     .target(name: "ByzNumerics", dependencies: ["CKernels"], linkerSettings: [.linkedLibrary("m")]),
     .target(name: "ByzAggregation", dependencies: ["ByzNumerics", "ByzText", "CKernels"]),
-    .target(name: "ByzFields", dependencies: ["ByzAggregation", "ByzNumerics", "ByzText"]),
+    .target(name: "ByzFields", dependencies: ["ByzAggregation", "ByzText"]),
     .target(
       name: "ByzProtocol",
       dependencies: ["ByzAggregation", "ByzFields", "ByzNumerics", "ByzText", "CCrypto", "CKernels"]),
@@ -62,8 +62,8 @@ let package = Package(
     .target(
       name: "ByzWorkload",
       dependencies: [
-        "ByzAggregation", "ByzFields", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzText", "CDNNL",
-        "CKernels", "CProcess", "CZlib",
+        "ByzFields", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzText", "CDNNL",
+        "CKernels", "CZlib",
       ]),
     .target(
       name: "ByzPython",
@@ -106,7 +106,7 @@ let package = Package(
     .target(
       name: "ByzLaunch",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzPython",
+        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzPOSIX", "ByzProtocol", "ByzPython",
         "ByzRecord", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload",
         "CProcess", "Yams",
       ]),
@@ -145,8 +145,8 @@ let package = Package(
     .executableTarget(
       name: "byzsgd-bench",
       dependencies: [
-        "ByzAggregation", "ByzCommandLine", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzPOSIX", "ByzProtocol",
-        "ByzPython", "ByzRecord", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload", "CZeroMQ",
+        "ByzAggregation", "ByzCommandLine", "ByzKeys", "ByzLaunch", "ByzNumerics", "ByzPOSIX", "ByzProtocol",
+        "ByzPython", "ByzRecord", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "CZeroMQ",
         argumentParser,
       ]),
 

@@ -204,7 +204,8 @@ import Testing
     let report = try Program.run("report", run, "--output", "\(directory.path)/report.html")
     #expect(report.status == 0 && report.output == "\(directory.path)/report.html\n", "\(report.errors)")
     let page = try String(contentsOfFile: "\(directory.path)/report.html", encoding: .utf8)
-    #expect(page.contains("completed: 200 steps") && page.contains("server-4 sent models far"))
+    #expect(page.contains("completed: 200 steps"))
+    #expect(page.contains("models of server-4 differ from the median"))
 
     let numbers = try Program.run("report", run, run, "--format", "csv", "--output", "\(directory.path)/report.csv")
     #expect(numbers.status == 0, "\(numbers.errors)")

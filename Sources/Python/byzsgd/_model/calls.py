@@ -53,10 +53,10 @@ def advice_on_target(error: Exception, output: Any, target: Any) -> str:
         if is_batch_object(target):
             return ". The target is the whole batch, as in lambda output, batch: loss(output, batch.y)"
     # PyTorch's losses report different shapes with these two types.
-    if isinstance(error, (UserWarning, ValueError)) and torch.is_tensor(output) and torch.is_tensor(target):
-        if output.shape != target.shape and output.squeeze().shape == target.squeeze().shape:
-            sizes = ", ".join(map(str, output.shape[1:]))
-            return f". Give the targets the shape (n, {sizes})" if sizes else ". Give the targets the shape (n,)"
+    is_of_shapes = isinstance(error, (UserWarning, ValueError)) and torch.is_tensor(output) and torch.is_tensor(target)
+    if is_of_shapes and output.shape != target.shape and output.squeeze().shape == target.squeeze().shape:
+        sizes = ", ".join(map(str, output.shape[1:]))
+        return f". Give the targets the shape (n, {sizes})" if sizes else ". Give the targets the shape (n,)"
     return ""
 
 
