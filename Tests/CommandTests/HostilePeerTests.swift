@@ -11,6 +11,8 @@ extension LaunchTests {
     let nodes = ports.enumerated().map { "{id: server-\($0.offset), address: 'tcp://127.0.0.1:\($0.element)'}" }
     let run = try Running([
       "launch", mnist, "--set", "training.steps=200", "--run-directory", files.path,
+      // Without keys, the frames get past the handshake.
+      "--set", "protocol=paper",
       "--set", "servers={byzantine: 1, nodes: [\(nodes.joined(separator: ", "))]}",
     ])
     #expect(run.waitsForSteps())

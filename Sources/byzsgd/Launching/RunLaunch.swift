@@ -69,10 +69,7 @@ struct RunLaunch {
     // The terms of sites follow from their files alone.
     if let previous, site == nil {
       defaults.append(previous.topology.continuedCooldown)
-      // The run's own topology always states a cooldown, even the default one.
-      if topologyPath == previous.directory.topology {
-        assignments = [previous.topology.continuedCooldown] + countingWorkers(of: previous) + assignments
-      }
+      if topologyPath == previous.directory.topology { assignments = previous.overrides(with: assignments) }
     }
     // Files beside the topology of a resumed run must not run: it may come from another user.
     let (read, consent) = try options.code.read(
@@ -92,20 +89,6 @@ struct RunLaunch {
     if let previous { try checkChanges(from: previous, to: topology) }
     try checkMetricsPorts(of: topology)
     return (topology, admitted.terms)
-  }
-
-  /// Assignments that let `--set` change the number of workers, if these are listed only for the keys that the run has
-  /// made itself. The launcher then adds the keys again.
-  private func countingWorkers(of previous: StoppedRun) -> [String] {
-    let topology = previous.topology
-    let workers = topology.quorums.workerIDs
-    let keys = KeyDirectory.beside(topology: previous.directory.topology)
-    guard shell == nil, topology.areVectorsSigned, !topology.quorums.workers.hasGaps,
-      options.assignments.contains(where: { $0.hasPrefix("workers.count=") || $0.hasPrefix("workers=") }),
-      workers.allSatisfy({ topology.nodes[$0] == NodePlacement(publicKey: topology.publicKeys[$0]) }),
-      workers.allSatisfy({ keys.holdsSecretKey(of: "\($0)") })
-    else { return [] }
-    return ["security=none", "workers.nodes=null"]
   }
 
   private func checkMetricsPorts(of topology: Topology) throws {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzCommandLine
+import ByzKeys
 import ByzLaunch
 import ByzRecord
 import ByzSystem
@@ -67,8 +68,7 @@ struct StoppedRun {
     let wanted =
       try path.map(overrides.read)
       ?? checkingUsage {
-        try directory.readTopology(
-          overriding: [topology.continuedCooldown] + options.assignments, faults: overrides.faults)
+        try directory.readTopology(overriding: self.overrides(with: options.assignments), faults: overrides.faults)
       }
     // The model of a new topology may be unknown until its program has run.
     if wanted.isDescribed { try checkContinuation(with: wanted) }
@@ -81,6 +81,19 @@ struct StoppedRun {
       topologyPath: path ?? directory.topology, start: .stopped(self), shell: record?.shell, options: launch,
       site: record == nil ? directory.site : nil
     ).run()
+  }
+
+  /// The user's `assignments` for the run's own topology, after those that undo what its launcher has written there.
+  func overrides(with assignments: [String]) -> [String] {
+    let keys = KeyDirectory.beside(topology: directory.topology)
+    let areListedForOwnKeys = topology.quorums.workerIDs.allSatisfy {
+      topology.nodes[$0] == NodePlacement(publicKey: topology.publicKeys[$0]) && keys.holdsSecretKey(of: "\($0)")
+    }
+    let getsNewKeys = record == nil && directory.site == nil && topology.areVectorsSigned && areListedForOwnKeys
+    let setsCount = assignments.contains { $0.hasPrefix("workers.count=") || $0.hasPrefix("workers=") }
+    let dropsList = setsCount && getsNewKeys && !topology.quorums.workers.hasGaps
+    // That topology always states a cooldown, even the default one.
+    return [topology.continuedCooldown] + (dropsList ? ["security=none", "workers.nodes=null"] : []) + assignments
   }
 
   /// The summary of the run; nil unless it has completed all steps.
