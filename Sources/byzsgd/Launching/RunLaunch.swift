@@ -100,7 +100,7 @@ struct RunLaunch {
         + "only servers up to server-\(StartPolicy.maxServers - 1) can have one")
   }
 
-  /// Shows how the learning rate, the gathers and the members of a resumed run change.
+  /// Shows how the learning rate and the members of a resumed run change.
   ///
   /// - Throws: `UsageFailure` if it cannot continue with `topology`.
   private func checkChanges(from previous: StoppedRun, to topology: Topology) throws {
@@ -108,10 +108,6 @@ struct RunLaunch {
     try previous.checkSteps(of: topology)
     let schedule = previous.topology.scheduleChange(to: topology, after: previous.directory.readSummary()?.steps)
     if let schedule, !options.terminal.quiet { note(schedule) }
-    let interval = topology.training.gatherEvery
-    if interval != previous.topology.training.gatherEvery, !options.terminal.quiet {
-      note("training.gather_every changes from \(previous.topology.training.gatherEvery) to \(interval)")
-    }
     guard let change = memberChange(from: previous, to: topology) else { return }
     if shell != nil, let problem = change.remoteFilesProblem {
       throw UsageFailure(description: "\(topologyPath): \(problem)")

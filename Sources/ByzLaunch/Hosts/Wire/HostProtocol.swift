@@ -15,7 +15,7 @@ struct HostOrder: Codable {
   let python: PythonSearch?
 }
 
-/// Requests to a host. The coding keys and the labels are part of the wire format.
+/// Requests to a host. The names of the cases and their labels are part of the wire format.
 ///
 /// | connection | requests |
 /// | --- | --- |
@@ -37,11 +37,6 @@ enum HostRequest: Codable {
   case model(step: Int)
   /// A heartbeat.
   case alive
-
-  private enum CodingKeys: String, CodingKey {
-    case order, file, keys, apply, model, alive
-    case preflight = "trial"
-  }
 }
 
 /// Events from a host, which is not trusted.
