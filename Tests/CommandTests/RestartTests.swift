@@ -146,9 +146,14 @@ import Testing
     #expect(run.waitsForSteps())
     let process = try #require(files.process(of: "server-2"))
     let second = try Program.run("node", "server-2", "\(files.path)/topology.yaml", "--run-directory", files.path)
-    #expect(
-      second.status == 75 && second.errors.contains("server-2 already runs in \(files.path) as process \(process): "),
-      "\(second.errors)")
+    #expect(second.status == 75)
+    #expect(second.errors.contains("is in use by process \(process). "), "\(second.errors)")
+    // With another signing record, the lock in the run directory remains.
+    let third = try Program.run(
+      "node", "server-2", "\(files.path)/topology.yaml", "--run-directory", files.path,
+      "--signing-records", "\(files.path)/records")
+    #expect(third.status == 75)
+    #expect(third.errors.contains("server-2 already runs in \(files.path) as process \(process): "), "\(third.errors)")
     run.process.interrupt()
     #expect(try run.wait().status == 130)
     #expect(try files.summary().lost.isEmpty)

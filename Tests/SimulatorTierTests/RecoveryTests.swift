@@ -46,11 +46,12 @@ import Testing
 
   @Test(
     arguments: [false, true], [all, Array(all.prefix(5)), Array(all.suffix(4)), [.server(0), .server(1), .worker(0)]])
-  func anyNodesMayRestart(isSigned: Bool, nodes: [NodeID]) {
+  func anyNodesMayRestart(isSigned: Bool, nodes: [NodeID]) throws {
     let silent = FaultSpecification(name: "crash", parameters: ["step": 5])
-    let run = topology(isSigned: isSigned, restarts(of: nodes)).with {
-      $0.faults = [.server(4): silent, .worker(3): silent]
-    }
+    var run = topology(isSigned: isSigned)
+    run.faults = [.server(4): silent, .worker(3): silent]
+    let failure = try time(in: run) { if case .reported(.updated(35, _, _, _, _)) = $0 { true } else { false } }
+    run.schedule.restarts = restarts(of: nodes, at: failure + 1)
     let (result, events) = watch(run)
     #expect(result.violations.isEmpty, "\(result.violations)")
     #expect(generations(in: events) <= 1 && resumedSteps(of: .server(2), in: events).allSatisfy { $0 >= 30 })
@@ -147,8 +148,8 @@ import Testing
         simulation:
           delay_ms: {from: 0.5, to: 4.0}
           cuts:
-            - {nodes: [server-0, server-1], from_ms: 25, to_ms: 2000, lossy: true}
-            - {nodes: [worker-0, worker-1, worker-2], from_ms: 290, to_ms: 1500}
+            - {nodes: [server-0, server-1], from_ms: 25, to_ms: 2600, lossy: true}
+            - {nodes: [worker-0, worker-1, worker-2], from_ms: 890, to_ms: 2100}
         """, file: "lagging.yaml")
     let entry = try #require(watch(run).occurrences.first { if case .entered = $0.what { true } else { false } })
     run.schedule.cuts.append(
