@@ -98,7 +98,7 @@ import Testing
     ("3 --steps 0", "--steps must be at least 1"),
     ("3 --seed=-1", "--seed must be from 0 to 1000000000000"),
     ("3 --steps 1000000000", "--steps: a simulated run has at most 1000000 steps"),
-    ("3 --kind quick", "'agreeing'"),
+    ("3 --kind quick", "'agreed'"),
   ])
   func wrongUsageOfASwarmIsExplained(arguments: String, message: String) throws {
     let result = try Running(["swarm"] + arguments.components(separatedBy: " "), program: Program.benchPath).wait()

@@ -14,8 +14,8 @@ extension RunLaunch {
   func runOverSSH() throws -> Int32 {
     let topology = try prepareTopology().topology
     topology.model.release()
-    if let problem = topology.signatureProblem { throw UsageFailure(description: "\(topologyPath): \(problem)") }
     let remoteHosts = try checkingUsage(of: topologyPath, topology.hosts)
+    if let problem = topology.signatureProblem { throw UsageFailure(description: "\(topologyPath): \(problem)") }
     for name in topology.launch.python.keys where name != "*" {
       try require(
         remoteHosts.contains { $0.name == name },
