@@ -151,7 +151,7 @@ import Testing
     // With another signing record, the lock in the run directory remains.
     let third = try Program.run(
       "node", "server-2", "\(files.path)/topology.yaml", "--run-directory", files.path,
-      "--signing-records", "\(files.path)/records")
+      "--signing-records", files.path)
     #expect(third.status == 75)
     #expect(third.errors.contains("server-2 already runs in \(files.path) as process \(process): "), "\(third.errors)")
     run.process.interrupt()

@@ -50,7 +50,8 @@ import Testing
     let silent = FaultSpecification(name: "crash", parameters: ["step": 5])
     var run = topology(isSigned: isSigned)
     run.faults = [.server(4): silent, .worker(3): silent]
-    let failure = try time(in: run) { if case .reported(.updated(35, _, _, _, _)) = $0 { true } else { false } }
+    // The crash may destroy the checkpoint of step 40, but not that of step 30.
+    let failure = try time(in: run) { if case .reported(.updated(45, _, _, _, _)) = $0 { true } else { false } }
     run.schedule.restarts = restarts(of: nodes, at: failure + 1)
     let (result, events) = watch(run)
     #expect(result.violations.isEmpty, "\(result.violations)")
