@@ -1,7 +1,6 @@
 """Logistic regression on MNIST in NumPy, for sites that pretend to be slow. Documentation/guides/consortium.md uses it.
 
-A full batch takes 100 ms. With SLOWDOWN=10 in the environment, it takes the last worker ten times as long. With RARE=1,
-only that worker has nines.
+A full batch takes 100 ms. With SLOWDOWN=10 in the environment, it takes the last worker ten times as long.
 """
 
 import functools
@@ -14,7 +13,6 @@ import numpy as np
 import byzsgd
 
 SLOWDOWN = float(os.environ.get("SLOWDOWN", 1))
-RARE = os.environ.get("RARE") == "1"
 # Each site keeps this many of its examples for validation.
 HELD_OUT = 500
 
@@ -26,15 +24,6 @@ def read(path, part):
         gzip.open(f"{path}/{part}-labels-idx1-ubyte.gz") as labels,
     ):
         return np.frombuffer(images.read()[16:], np.uint8).reshape(-1, 784), np.frombuffer(labels.read()[8:], np.uint8)
-
-
-def rows_of(worker, labels):
-    rows = worker.share(np.arange(len(labels)), labels)
-    if not RARE:
-        return rows
-    return (
-        np.union1d(rows, np.flatnonzero(labels == 9)) if worker.index == worker.count - 1 else rows[labels[rows] != 9]
-    )
 
 
 def log_probabilities(model, images):
@@ -54,14 +43,11 @@ for task in byzsgd.tasks(initial, loss="cross_entropy", reduces_work=True, poiso
     worker = task.worker
     if task.server:
         images, labels = read(task.server.path, "t10k")
-        task.answer(
-            **measure(model, images, labels),
-            recall_of_nines=measure(model, images[labels == 9], labels[labels == 9])["accuracy"],
-        )
+        task.answer(**measure(model, images, labels))
         continue
     images, labels = read(worker.path, "train")
     if worker.index not in shares:
-        shares[worker.index] = np.split(rows_of(worker, labels), [HELD_OUT])
+        shares[worker.index] = np.split(worker.share(np.arange(len(labels)), labels), [HELD_OUT])
     held_out, rows = shares[worker.index]
     if task.validates:
         task.validated(**measure(model, images[held_out], labels[held_out]))

@@ -25,8 +25,8 @@ extension Fault {
 /// Measures how long steps take. Other nodes' grace periods are proportional to that.
 struct StepClock {
   var now = Duration.zero
-  private var newest = -1
-  private var began = Duration.zero
+  private(set) var newest = -1
+  private(set) var began = Duration.zero
   private(set) var milliseconds = 0
 
   mutating func reach(_ step: Int) {
@@ -54,7 +54,7 @@ extension Action {
     case .report(.updated(let step, _, _, _, _)), .report(.adopted(let step, _, _)),
       .report(.resumed(let step, _)), .report(.estimated(let step, _, _, _, _)),
       .report(.rejected(let step, _, _)), .report(.forged(let step, _, _)), .report(.nonFinite(let step)),
-      .report(.counted(let step, _)), .report(.adapted(let step, _)):
+      .report(.counted(let step, _)):
       step
     case .report(.inputs(let step, _)): step
     case .save(let checkpoint): checkpoint.step

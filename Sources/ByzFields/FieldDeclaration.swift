@@ -52,19 +52,21 @@ package struct FieldDeclaration<Owner>: Sendable {
 extension FieldDeclaration {
   package static func integer(
     _ key: String, _ path: WritableKeyPath<Owner, Int> & Sendable, in range: ClosedRange<Int>,
-    scope: DigestScope = .local, _ meaning: String
+    scope: DigestScope = .local, hasFixedDefault: Bool = true, _ meaning: String
   ) -> FieldDeclaration {
     FieldDeclaration(
-      key, scope: scope, meaning, schema: .integer(in: range), yaml: { "\($0[keyPath: path])" },
+      key, scope: scope, meaning, schema: .integer(in: range), hasFixedDefault: hasFixedDefault,
+      yaml: { "\($0[keyPath: path])" },
       read: { field, owner in owner[keyPath: path] = field.integer(in: range, defaultValue: owner[keyPath: path]) })
   }
 
   package static func number(
     _ key: String, _ path: WritableKeyPath<Owner, Double> & Sendable, in bounds: NumberBounds,
-    scope: DigestScope = .local, _ meaning: String
+    scope: DigestScope = .local, hasFixedDefault: Bool = true, _ meaning: String
   ) -> FieldDeclaration {
     FieldDeclaration(
-      key, scope: scope, meaning, schema: .number(in: bounds), yaml: { "\($0[keyPath: path])" },
+      key, scope: scope, meaning, schema: .number(in: bounds), hasFixedDefault: hasFixedDefault,
+      yaml: { "\($0[keyPath: path])" },
       read: { field, owner in owner[keyPath: path] = field.number(in: bounds, defaultValue: owner[keyPath: path]) })
   }
 

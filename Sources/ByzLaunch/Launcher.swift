@@ -1,6 +1,8 @@
+import ByzProtocol
 import ByzRecord
 import ByzReport
 import ByzSystem
+import ByzText
 import ByzTopology
 import Foundation
 
@@ -17,15 +19,20 @@ public final class Launcher {
   private var progress: RunProgress
   private var nodes: RunWatch
   private var siteWarnings: SiteWarnings
+  private let report: (RunSummary) throws -> Void
+  /// The summary that was reported while nodes still served their peers, or why it could not be.
+  private var reported: Result<RunSummary, any Error>?
 
   /// - Parameters:
   ///   - topology: every server needs an address.
   ///   - directory: contains the nodes' files, or copies of them.
   ///   - launchedAt: when the nodes were started, in seconds since 1970.
+  ///   - report: gets the run's summary once, as soon as the result is known.
   package init(
     _ topology: Topology, directory: RunDirectory, nodeGroup: any NodeGroup, display: Display,
-    launchedAt: Double = Date().timeIntervalSince1970
+    launchedAt: Double = Date().timeIntervalSince1970, report: @escaping (RunSummary) throws -> Void = { _ in }
   ) {
+    self.report = report
     self.topology = topology
     self.directory = directory
     self.nodeGroup = nodeGroup
@@ -57,33 +64,54 @@ public final class Launcher {
     }
   }
 
-  /// Returns whether the run has ended; false after an interruption, and once `isEnough`.
+  /// Returns whether the run has ended; false once `isEnough`, and after an interruption before its result.
   @discardableResult func watch(_ interruption: Interruption, until isEnough: () -> Bool = { false }) -> Bool {
     while !interruption.isRaised {
       if update() { return true }
       if isEnough() { break }
       nodeGroup.wait(milliseconds: Display.refreshMilliseconds)
     }
-    return false
+    return reported != nil
   }
 
   /// Shows progress. Returns whether the run has ended.
   private func update() -> Bool {
     progress.sight = Sight(outOfSight: nodeGroup.unreachable)
-    progress.show(on: display)
+    if reported == nil { progress.show(on: display) }
     let messages = nodes.note(
-      nodeGroup.exits, at: progress.step, finished: progress.finished, transferring: nodeGroup.transferring,
-      unreachable: nodeGroup.unreachable)
+      nodeGroup.exits, at: progress.step, transferring: nodeGroup.transferring, unreachable: nodeGroup.unreachable)
     for message in messages + siteWarnings.newMessages() { display.show(message) }
-    return nodes.result != nil
+    if case .serving(let late) = nodes.stage, reported == nil {
+      finishProgress()
+      reported = Result { try reportSummary(late: late) }
+      let peers = late.isEmpty ? "other sites' nodes" : shortList(late.map(\.description))
+      display.show("still serving the final model to \(peers); Ctrl-C ends that, and does not change the result")
+    }
+    return nodes.stage == .over
   }
 
-  /// Stops the remaining nodes and writes the summary.
-  func conclude() throws -> RunSummary {
+  private func finishProgress() {
     progress.show(on: display, isDue: true)
     display.finish()
+  }
+
+  private func summarize(late: [NodeID] = []) throws -> RunSummary {
+    try directory.summarize(topology, launchedAt: launchedAt, outages: nodeGroup.outages, late: late)
+  }
+
+  private func reportSummary(late: [NodeID] = []) throws -> RunSummary {
+    let summary = try summarize(late: late)
+    try report(summary)
+    return summary
+  }
+
+  /// Stops the remaining nodes, and writes the summary. Returns the one that is reported.
+  func conclude() throws -> RunSummary {
+    if reported == nil { finishProgress() }
     nodeGroup.stop(immediately: false)
     nodes.writeExits()
-    return try directory.summarize(topology, launchedAt: launchedAt, outages: nodeGroup.outages)
+    guard case .success(let summary) = reported else { return try reportSummary() }
+    do { _ = try summarize() } catch { display.show("warning: the summary lacks what late nodes have done: \(error)") }
+    return summary
   }
 }

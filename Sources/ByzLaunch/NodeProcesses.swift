@@ -71,6 +71,9 @@ final class NodeProcesses {
     /// Until when the host may still be starting; nil once the node has run.
     private var bootEnd: MonotonicTime?
     private var earlyEnds = 0
+    /// The last error status, and how often in a row the node has exited with it. With long steps, a node can run for
+    /// a while each time, and still fail for one cause.
+    private var lastFailure: (exit: ExitReason, count: Int)?
     private(set) var nextStart: MonotonicTime?
 
     /// - Parameter reboot: when the node was found dead with its host; nil for its first start.
@@ -105,13 +108,16 @@ final class NodeProcesses {
       guard effect == .helpful || isEarly && wasRestarted else { return false }
       guard !isEarly || earlyEnds < Self.maxEarlyEnds else { return false }
       earlyEnds = isEarly ? earlyEnds + 1 : 1
+      let repeats = lastFailure?.exit == exit ? lastFailure?.count ?? 0 : 0
+      lastFailure = if case .exited = exit { (exit, min(repeats + 1, Self.maxEarlyEnds)) } else { nil }
       postpone(at: now)
       return true
     }
 
     /// Repeats the last delay after a failed start.
     mutating func postpone(at now: MonotonicTime = .now) {
-      nextStart = MonotonicTime(milliseconds: now.milliseconds + min(30_000, 500 << max(0, earlyEnds - 1)))
+      let failures = max(1, earlyEnds, lastFailure?.count ?? 0)
+      nextStart = MonotonicTime(milliseconds: now.milliseconds + min(30_000, 500 << (failures - 1)))
     }
   }
 
@@ -263,7 +269,7 @@ final class NodeProcesses {
       Array(children.values), signal: immediately ? SIGKILL : SIGTERM, timeout: 5_000, wake: wake,
       isSaving: { child in
         // The summary is the last file that a node writes.
-        nodes[child.pid].map { access(directory.summary(of: $0), F_OK) != 0 } ?? false
+        nodes[child.pid].map { !directory.hasSummary(of: $0) } ?? false
       })
     let deadline = MonotonicTime.now.milliseconds + 5_000
     update()

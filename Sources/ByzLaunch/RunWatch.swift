@@ -4,170 +4,236 @@ import ByzSystem
 import ByzText
 import ByzTopology
 
-/// The state of a run's nodes as the launcher knows it.
+/// The state of a run's nodes as the launcher knows it, and how long it waits for them.
+///
+/// `RunResult` decides whether the run is completed. After that, the launcher waits for the last evaluations, reports
+/// the result, and only then gives late nodes time to get the final model.
 struct RunWatch {
+  enum Stage: Equatable {
+    /// The result is not known yet.
+    case training
+    /// The result can be reported. The nodes still serve these `late` ones, or at a site, those of other sites.
+    case serving(late: [NodeID])
+    case over
+  }
+
+  private enum State: Equatable {
+    case running
+    /// Its process has exited, and will be started again.
+    case returning
+    /// It had failed, and its unreachable host may start it again.
+    case doubted
+    /// It has written its result, and serves its peers.
+    case serving(NodeOutcome)
+    case ended(NodeOutcome)
+    /// It has had enough time since the end of the run. If it was cut off, its host was still sending files.
+    case givenUp(isCutOff: Bool)
+
+    var outcome: NodeOutcome {
+      switch self {
+      case .running, .returning, .doubted: NodeOutcome(.running)
+      case .serving(let outcome), .ended(let outcome): outcome
+      case .givenUp: NodeOutcome(.lost(nil))
+      }
+    }
+
+    var isServing: Bool { if case .serving = self { true } else { false } }
+  }
+
+  private struct Node {
+    var state = State.running
+    /// Its last heartbeat since the end of the run, and when it last showed that the node works.
+    var heartbeat: Heartbeat?
+    var busyAt: MonotonicTime?
+  }
+
   private let topology: Topology
   private let directory: RunDirectory
-  /// The nodes that this launcher has started.
-  private let nodes: [NodeID]
-  /// Whether they are those of one site, which believes each of them.
+  /// Whether the nodes are those of one site, which believes each of them.
   private let isOfSite: Bool
-  private var nodeOutcomes: [NodeID: NodeOutcome]
-  /// Nodes that were given up because others had completed the run long before.
-  private var late: Set<NodeID> = []
-  /// Those of `late` whose hosts were still sending files. Their exits may be among the rest.
-  private var cutOff: Set<NodeID> = []
-  /// Nodes that had failed, and that their unreachable host may start again.
-  private var doubted: Set<NodeID> = []
-  /// Nodes that were killed after their last step. After a restart they find no other node.
-  private var killedAtEnd: Set<NodeID> = []
-  /// When each worker of a site was last seen busy, after `completion`.
-  private var lastBusy: [NodeID: (time: MonotonicTime, heartbeat: Heartbeat)] = [:]
+  /// The nodes that this launcher has started.
+  private var nodes: [NodeID: Node]
   /// The first node that ended for each reason.
   private var reasons: [String: NodeID] = [:]
   private let started = MonotonicTime.now
-  /// When more nodes of one role had completed the run than may be Byzantine.
-  private var completion: MonotonicTime?
-  /// Since when so few nodes have not completed the run that they may all be Byzantine.
+  private var isCompleted = false
+  /// When the run was completed, or so many nodes had ended that it cannot continue.
+  private var end: MonotonicTime?
+  /// Since when so few nodes lack their result that they may all be Byzantine.
   private var fewRemainSince: MonotonicTime?
-  /// The duration of a step until `completion`, in milliseconds.
   private var stepMilliseconds = 0
   /// Since when too few workers remain.
   private var desertion: MonotonicTime?
-  /// Whether the remaining nodes have had enough time since `desertion` to end by themselves.
-  private var isOverdue = false
+  private(set) var stage = Stage.training
+
+  /// Healthy nodes end within this time of each other, and write a heartbeat in it.
+  private static let briefMilliseconds = 3_000
+  /// The least time for evaluating or saving a model after the last step. A single script may do that for all.
+  private static let finishingMilliseconds = 600_000
 
   init(of topology: Topology, in directory: RunDirectory) {
     self.topology = topology
     self.directory = directory
-    nodes = directory.ownNodes(in: topology)
     isOfSite = directory.site != nil
-    nodeOutcomes = Dictionary(uniqueKeysWithValues: nodes.map { ($0, NodeOutcome(.running)) })
+    nodes = Dictionary(uniqueKeysWithValues: directory.ownNodes(in: topology).map { ($0, Node()) })
   }
 
-  /// How the run ended; nil while it continues.
-  var result: RunResult? {
-    if isOverdue { return resultSoFar }
-    return isOfSite ? .early(ofSite: nodeOutcomes) : .early(nodeOutcomes, in: topology)
-  }
-
-  private var resultSoFar: RunResult {
-    isOfSite ? RunResult(ofSite: nodeOutcomes) : RunResult(nodeOutcomes, in: topology)
-  }
-
-  /// How long nodes may take after others have completed the run, in milliseconds. Completed nodes serve them for a
-  /// while, longer if steps are slow, and then end.
+  /// How long idle nodes may take after the end, in milliseconds. The others serve them for about as long.
   private var timeout: Int { max(topology.settings.lingerMilliseconds, 4 * stepMilliseconds) + 10_000 }
 
-  /// The timeout of servers that evaluate their final model, and of nodes whose hosts are sending checkpoints.
-  private var longTimeout: Int { max(timeout, duration, Self.finishingMilliseconds, topology.fetchMilliseconds) }
+  /// The timeout of nodes that are busy, or whose hosts are sending checkpoints.
+  private var longTimeout: Int {
+    let duration = (end ?? started).milliseconds - started.milliseconds
+    return max(timeout, duration, Self.finishingMilliseconds, topology.fetchMilliseconds)
+  }
 
-  /// The least time for evaluating or saving a model after the last step. A single script may do that for all.
-  private static let finishingMilliseconds = 600_000
+  private func honestNodes(where isIncluded: (State) -> Bool) -> [NodeID] {
+    nodes.filter { topology.faults[$0.key] == nil && isIncluded($0.value.state) }.keys.sorted()
+  }
 
-  private var duration: Int { (completion ?? started).milliseconds - started.milliseconds }
+  /// Whether one of `nodes` is honest.
+  private func areCredible(_ nodes: [NodeID]) -> Bool {
+    isOfSite ? !nodes.isEmpty : !topology.weakQuorums(in: nodes).isEmpty
+  }
 
-  /// Updates the state of the nodes. Returns messages about changes.
+  /// The nodes that may still write their result. A completed run does not wait for a process that has exited.
+  private var awaited: [NodeID] { honestNodes { $0 == .running || $0 == .doubted || $0 == .returning && !isCompleted } }
+
+  /// Updates the state of the nodes, and `stage`. Returns messages about changes.
   ///
   /// - Parameters:
-  ///   - finished: servers that have completed their last step.
   ///   - transferring: see `NodeGroup`.
   ///   - unreachable: see `NodeGroup`. They get the time of two more attempts to connect, whatever they were doing.
   mutating func note(
-    _ exits: [NodeID: NodeExit], at step: Int, finished: Set<NodeID> = [], transferring: Set<NodeID> = [],
-    unreachable: Set<NodeID> = [], now: MonotonicTime = .now
+    _ exits: [NodeID: NodeExit], at step: Int, transferring: Set<NodeID> = [], unreachable: Set<NodeID> = [],
+    now: MonotonicTime = .now
   ) -> [String] {
-    var messages: [String] = []
-    for node in nodes where !late.contains(node) {
-      if let nodeExit = exits[node], nodeExit.isReturning {
-        if finished.contains(node) { killedAtEnd.insert(node) }
-        continue
-      }
-      switch (nodeOutcomes[node]?.state, exits[node]) {
-      case (.running, let nodeExit?):
-        let nodeOutcome = directory.nodeOutcome(of: node, in: topology)
-        nodeOutcomes[node] = nodeOutcome
-        guard doubted.remove(node) == nil else { continue }
-        if let message = message(about: node, nodeOutcome, nodeExit, at: step) { messages.append(message) }
-      case (.running, nil):
-        guard !unreachable.contains(node), !transferring.contains(node) else { continue }
-        if doubted.remove(node) != nil { messages.append("\(node) was restarted") }
-      case (_, .some): break
-      case (_, nil):
-        nodeOutcomes[node] = NodeOutcome(.running)
-        if unreachable.contains(node) { doubted.insert(node) } else { messages.append("\(node) was restarted") }
-      }
+    var messages = nodes.keys.sorted().compactMap { id in
+      update(
+        id, exits[id], at: step, isUnreachable: unreachable.contains(id), isTransferring: transferring.contains(id))
     }
-    let completed = nodeOutcomes.filter { topology.faults[$0.key] == nil && $0.value.state == .completed }.keys
-    let isCompleted = isOfSite ? !completed.isEmpty : !topology.weakQuorums(in: completed).isEmpty
-    if completion == nil && isCompleted {
-      completion = now
-      stepMilliseconds = directory.stepMilliseconds(of: Array(completed), in: topology)
-    }
-    messages += giveUpLateNodes(finished: finished, transferring: transferring, unreachable: unreachable, at: now)
-    noteDesertion(at: now)
+    noteEnd(at: step, now: now)
+    messages += giveUpLateNodes(transferring: transferring, unreachable: unreachable, at: now)
+    stage =
+      isCompleted ? stageAfterCompletion(transferring: transferring, at: now) : isOver(at: now) ? .over : .training
     return messages
   }
 
-  private mutating func giveUpLateNodes(
-    finished: Set<NodeID>, transferring: Set<NodeID>, unreachable: Set<NodeID>, at now: MonotonicTime
-  ) -> [String] {
-    guard let completion else { return [] }
-    fewRemainSince = !isOfSite && topology.weakQuorums(in: remaining).isEmpty ? fewRemainSince ?? now : nil
+  private mutating func update(_ id: NodeID, _ exit: NodeExit?, at step: Int, isUnreachable: Bool, isTransferring: Bool)
+    -> String?
+  {
+    guard let state = nodes[id]?.state else { return nil }
+    switch (state, exit) {
+    case (.givenUp, _), (.ended, .some), (.serving, nil):
+      return nil
+    case (_, .returning):
+      nodes[id]?.state = .returning
+      return nil
+    case (_, let exit?):
+      let outcome = directory.nodeOutcome(of: id, in: topology)
+      nodes[id]?.state = .ended(outcome)
+      return state == .doubted ? nil : message(about: id, outcome, exit, at: step)
+    case (.ended, nil) where isUnreachable, (.doubted, nil) where isUnreachable || isTransferring:
+      nodes[id]?.state = .doubted
+      return nil
+    case (.ended, nil), (.doubted, nil):
+      nodes[id]?.state = .running
+      return "\(id) was restarted"
+    case (.running, nil), (.returning, nil):
+      let hasResult = directory.hasSummary(of: id) && directory.readSummary(of: id, in: topology)?.outcome == .completed
+      let next: State = hasResult ? .serving(directory.nodeOutcome(of: id, in: topology)) : .running
+      nodes[id]?.state = next
+      return nil
+    }
+  }
+
+  private mutating func noteEnd(at step: Int, now: MonotonicTime) {
+    let finished = honestNodes { $0.outcome.state == .completed }
+    guard step == topology.training.steps || !finished.isEmpty else { return }
+    if !isCompleted {
+      isCompleted = directory.finalModel(given: nodes.mapValues(\.state.outcome), in: topology) == .complete
+    }
+    if end == nil, isCompleted || areCredible(finished.filter { nodes[$0]?.state.isServing == false }) { end = now }
+    if stepMilliseconds == 0, areCredible(finished) {
+      stepMilliseconds = directory.stepMilliseconds(of: finished, in: topology)
+    }
+  }
+
+  private mutating func giveUpLateNodes(transferring: Set<NodeID>, unreachable: Set<NodeID>, at now: MonotonicTime)
+    -> [String]
+  {
+    guard let end else { return [] }
+    let remaining = awaited + nodes.filter { $0.value.state.outcome.isGone }.keys
+    fewRemainSince = areCredible(remaining) ? nil : fewRemainSince ?? now
     // Byzantine nodes can pretend to be busy. So once only they may remain, they get just `rest`.
-    let fewAfter = fewRemainSince.map { $0.milliseconds - completion.milliseconds }
-    func extended(by rest: Int) -> Int { min(longTimeout, fewAfter.map { $0 + max(timeout, rest) } ?? .max) }
+    func extended(by rest: Int) -> Int {
+      min(longTimeout, fewRemainSince.map { $0.milliseconds - end.milliseconds + max(timeout, rest) } ?? .max)
+    }
+    let isServing = !honestNodes(where: \.isServing).isEmpty
     var messages: [String] = []
-    for node in nodes where topology.faults[node] == nil && nodeOutcomes[node]?.state == .running {
-      // A site believes its own worker, so it waits as long as that works.
-      if isOfSite, let heartbeat = directory.readHeartbeat(of: node), heartbeat.state == .computing,
-        heartbeat != lastBusy[node]?.heartbeat
-      {
-        if lastBusy[node] == nil {
-          messages.append("others have completed the run; the program of \(node) still works")
-        }
-        lastBusy[node] = (now, heartbeat)
-      }
-      // A worker's own program may still measure and save its model.
-      let maySave = node.role == .worker && topology.model.loop.outlivesTraining && directory.hasCompletedStep(node)
-      let mayValidate = node.role == .worker && directory.mayValidateFinalModel(node, in: topology)
-      let isBusy = maySave || mayValidate || finished.contains(node) && !killedAtEnd.contains(node)
+    for id in awaited + (isCompleted ? [] : honestNodes(where: \.isServing)) {
+      noteHeartbeat(of: id, at: now)
+      let isBusy = now.milliseconds - (nodes[id]?.busyAt?.milliseconds ?? .min / 2) <= timeout
+      // A site believes its own nodes, and its launcher stays as long as one of them serves.
+      if isOfSite, isBusy || isServing { continue }
       let limit =
-        if unreachable.contains(node) {
+        if unreachable.contains(id) {
           timeout + 40_000
-        } else if isBusy || transferring.contains(node) {
+        } else if isBusy || transferring.contains(id) {
           extended(by: isBusy ? Self.finishingMilliseconds : 0)
         } else {
           timeout
         }
-      guard now.milliseconds - (lastBusy[node]?.time ?? completion).milliseconds > limit else { continue }
-      late.insert(node)
-      if transferring.contains(node) { cutOff.insert(node) }
-      nodeOutcomes[node] = NodeOutcome(.lost(nil))
-      let condition = cutOff.contains(node) ? " unless its last files say otherwise" : ""
-      messages.append("\(node) counts as lost\(condition): others completed the run \(limit / 1000) s ago")
+      guard now.milliseconds - end.milliseconds > limit else { continue }
+      let hasResult = nodes[id]?.state.isServing == true
+      nodes[id]?.state = .givenUp(isCutOff: transferring.contains(id))
+      if hasResult { continue }
+      let condition = transferring.contains(id) ? " unless its last files say otherwise" : ""
+      messages.append("\(id) counts as lost\(condition): others completed the run \(limit / 1000) s ago")
     }
     return messages
   }
 
-  /// The nodes that are waited for, or that count against the run.
-  private var remaining: [NodeID] {
-    topology.quorums.nodeIDs.filter { node in
-      switch nodeOutcomes[node]?.state {
-      case .completed, .left: false
-      case .running: topology.faults[node] == nil
-      default: true
-      }
-    }
+  private mutating func noteHeartbeat(of id: NodeID, at now: MonotonicTime) {
+    guard let heartbeat = directory.readHeartbeat(of: id), heartbeat != nodes[id]?.heartbeat else { return }
+    nodes[id]?.heartbeat = heartbeat
+    let isBusy = [.computing, .finishing].contains(heartbeat.state) && nodes[id]?.state.isServing == false
+    nodes[id]?.busyAt = isBusy ? now : nil
   }
 
+  private func stageAfterCompletion(transferring: Set<NodeID>, at now: MonotonicTime) -> Stage {
+    func isRecent(_ time: MonotonicTime?) -> Bool {
+      time.map { now.milliseconds - $0.milliseconds < Self.briefMilliseconds } ?? false
+    }
+    let late = awaited
+    let serving = honestNodes(where: \.isServing)
+    if late.isEmpty {
+      // Nodes that end by themselves have all signatures. If all nodes are here, none is left to serve.
+      if serving.isEmpty || !isOfSite && !isRecent(end) { return .over }
+    } else if stage == .training {
+      let isEvaluating = late.contains { id in
+        transferring.contains(id)
+          || isRecent(nodes[id]?.busyAt) && nodes[id]?.heartbeat?.step == topology.training.steps
+      }
+      let results = honestNodes { $0.outcome.state == .completed }.filter { isOfSite || $0.role == .server }
+      if isEvaluating || !areCredible(results) { return .training }
+    }
+    return isRecent(end) ? .training : .serving(late: late)
+  }
+
+  /// Whether a run that is not completed has ended.
+  ///
   /// Servers keep serving unless more workers have left than may be Byzantine, so the launcher ends such a run. If they
   /// have stopped, the programs of workers that left may still save their models.
-  private mutating func noteDesertion(at now: MonotonicTime) {
-    desertion = resultSoFar.outcome == .stopped ? desertion ?? now : nil
-    let serving = topology.quorums.serverIDs.filter { nodeOutcomes[$0]?.state == .running }
-    let timeout = topology.weakQuorums(in: serving).isEmpty ? longTimeout : timeout
-    isOverdue = desertion.map { now.milliseconds - $0.milliseconds > timeout } ?? false
+  private mutating func isOver(at now: MonotonicTime) -> Bool {
+    // A node that serves may still get the certificate.
+    let outcomes = nodes.mapValues { $0.state.isServing ? NodeOutcome(.running) : $0.state.outcome }
+    let result = isOfSite ? RunResult(ofSite: outcomes) : RunResult(outcomes, in: topology)
+    desertion = result.outcome == .stopped ? desertion ?? now : nil
+    let servers = topology.quorums.serverIDs.filter { outcomes[$0]?.state == .running }
+    let limit = topology.weakQuorums(in: servers).isEmpty ? longTimeout : timeout
+    if let desertion, now.milliseconds - desertion.milliseconds > limit { return true }
+    return isOfSite ? RunResult.isFinal(ofSite: outcomes) : result.isFinal(in: topology)
   }
 
   private mutating func message(about node: NodeID, _ nodeOutcome: NodeOutcome, _ nodeExit: NodeExit, at step: Int)
@@ -197,13 +263,12 @@ struct RunWatch {
 
   /// Records which nodes were given up, or stopped without a known exit. Called after all nodes were stopped.
   func writeExits() {
-    for (node, nodeOutcome) in nodeOutcomes {
-      if late.contains(node) {
-        let hasCompleted =
-          cutOff.contains(node) && directory.readExit(of: node) == .ended(.exited(ExitStatus.completed))
-        if !hasCompleted { directory.write(.late, of: node) }
-      } else if nodeOutcome.state == .running && directory.readExit(of: node) == nil {
-        directory.write(.stopped, of: node)
+    for (id, node) in nodes {
+      let exit = directory.readExit(of: id)
+      if case .givenUp(let isCutOff) = node.state {
+        if !isCutOff || exit != .ended(.exited(ExitStatus.completed)) { directory.write(.late, of: id) }
+      } else if exit == nil, node.state.isServing || node.state.outcome.state == .running {
+        directory.write(.stopped, of: id)
       }
     }
   }

@@ -6,12 +6,12 @@ extension MetricsLine {
   // swift-format-ignore: AlwaysUseLowerCamelCase
   /// The names are the keys, since converting them would take a third more time.
   private struct Fields: Decodable {
-    let seconds, started, continued, loss, value, bound, accuracy, work, best_accuracy, epsilon: Double?
+    let seconds, started, continued, loss, value, bound, accuracy, best_accuracy, epsilon: Double?
     let omitted, steps, spent: Int?
     let nonfinite_steps, unusable_examples, resets: Int?
     let generation, at_step, repeated_steps, highest_step: Int?
     let arrived, used: [Int]?
-    let step, resumed, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, adapted: Int?
+    let step, resumed, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, few_inputs: Int?
     let workers, selected, adopted, servers, claimed_by: [String]?
     let source, server, reason: String?
     let ready: Bool?
@@ -70,7 +70,7 @@ extension MetricsLine {
       }
       return .updated(
         step: step, workers: nodes(fields.workers), selected: nodes(fields.selected),
-        projection: fields.projection ?? [], noise: fields.noise ?? [])
+        projection: fields.projection ?? [], noise: fields.noise ?? [], hasFewInputs: fields.few_inputs == 1)
     }
     if let step = fields.resumed { return .resumed(step: step) }
     if let step = fields.evaluated {
@@ -84,7 +84,6 @@ extension MetricsLine {
       return .forged(
         step: step, samples: fields.overheard ?? fields.estimated ?? 0, areOverheard: fields.overheard != nil)
     }
-    if let step = fields.adapted, let share = fields.work { return .adapted(step: step, share: share) }
     if let step = fields.spent { return .spent(step: step, epsilon: fields.epsilon) }
     if let step = fields.nonfinite { return .nonFinite(step: step) }
     if let step = fields.counted, let momentums = fields.momentums {
@@ -100,7 +99,8 @@ extension MetricsLine {
       return .counted(step: step, workers)
     }
     if let step = fields.omitted, let steps = fields.steps {
-      let tally = Tally(steps: steps, arrived: fields.arrived ?? [], used: fields.used ?? [])
+      let tally = Tally(
+        steps: steps, arrived: fields.arrived ?? [], used: fields.used ?? [], fewInputs: fields.few_inputs ?? 0)
       return .omitted(step: step, tally, bestAccuracy: fields.best_accuracy)
     }
     if let steps = fields.nonfinite_steps, let examples = fields.unusable_examples, let resets = fields.resets {

@@ -32,15 +32,16 @@ public enum MetricsEvent: Equatable, Sendable {
   case repeated(RepeatedSteps)
   /// A server completed a step with the momentums of `workers`, of which its rule used `selected`. The distance
   /// between two servers' projections estimates that between their models (`Vector.projection`). `noise`, in some
-  /// steps, is the variance to norm of honest momentums, and then that of gradients if it is known.
-  case updated(step: Int, workers: [NodeID], selected: [NodeID], projection: [Float] = [], noise: [Double] = [])
+  /// steps, is the variance to norm of honest momentums, and then that of gradients if it is known. For
+  /// `hasFewInputs`, see `InputReport.few`.
+  case updated(
+    step: Int, workers: [NodeID], selected: [NodeID], projection: [Float] = [], noise: [Double] = [],
+    hasFewInputs: Bool = false)
   /// A lagging server adopted the median of `servers`' models.
   case adopted(step: Int, servers: [NodeID])
   /// A worker computed a gradient at a model from `servers`. No loss if it was not finite. After gathers, `distances`
   /// are those of the servers' models from the median, divided by the median's norm.
   case estimated(step: Int, loss: Double?, servers: [NodeID], source: ModelSource, distances: [Double] = [])
-  /// From this step on, a worker does this share of the full work.
-  case adapted(step: Int, share: Double)
   /// The loss or the gradient of a worker was not finite, and it sent its previous momentum again.
   case nonFinite(step: Int)
   /// A worker's fallbacks since the run's start. Written when they have changed.
@@ -109,12 +110,13 @@ extension MetricsLine {
       add("highest_step", steps.highestStep.description)
     case .ready: add("ready", "true")
     case .resumed(let step): add("resumed", step.description)
-    case .updated(let step, let workers, let selected, let projection, let noise):
+    case .updated(let step, let workers, let selected, let projection, let noise, let hasFewInputs):
       add("step", step.description)
       add("workers", workers)
       add("selected", selected)
       add("projection", projection)
       add("noise", noise.map { Float($0) })
+      if hasFewInputs { add("few_inputs", "1") }
     case .adopted(let step, let servers):
       add("step", step.description)
       add("adopted", servers)
@@ -132,9 +134,6 @@ extension MetricsLine {
         add("value", value)
         add("bound", bound)
       }
-    case .adapted(let step, let share):
-      add("adapted", step.description)
-      add("work", share)
     case .nonFinite(let step): add("nonfinite", step.description)
     case .fellBack(let counts):
       add("nonfinite_steps", counts.nonfinite.description)
@@ -170,6 +169,7 @@ extension MetricsLine {
       for (key, counts) in [("arrived", tally.arrived), ("used", tally.used)] where !counts.isEmpty {
         add(key, "[\(counts.map(\.description).joined(separator: ","))]")
       }
+      if tally.fewInputs > 0 { add("few_inputs", tally.fewInputs.description) }
       if let bestAccuracy { add("best_accuracy", bestAccuracy) }
     case .sent(let kinds):
       let objects = kinds.sorted { $0.key < $1.key }.map {
@@ -184,8 +184,10 @@ extension MetricsLine {
 extension MetricsEvent {
   /// Nil for a report that only the node's summary counts.
   ///
-  /// - Parameter seed: the run's seed, for the projections of models.
-  package init?(_ report: Report, seed: UInt64) {
+  /// - Parameters:
+  ///   - seed: the run's seed, for the projections of models.
+  ///   - fewInputsAt: the last step that a server has reached, or will reach, with few inputs.
+  package init?(_ report: Report, seed: UInt64, fewInputsAt: Int? = nil) {
     let event: MetricsEvent? =
       switch report {
       case .inputs: nil
@@ -193,7 +195,7 @@ extension MetricsEvent {
       case .updated(let step, let model, let contributors, let selected, let sample):
         .updated(
           step: step, workers: contributors, selected: selected, projection: model.projection(seed: seed),
-          noise: sample?.noise() ?? [])
+          noise: sample?.noise() ?? [], hasFewInputs: step == fewInputsAt)
       case .adopted(let step, _, let contributors): .adopted(step: step, servers: contributors)
       case .estimated(let step, let loss, let contributors, let source, let distances):
         .estimated(step: step + 1, loss: loss, servers: contributors, source: source, distances: distances)
@@ -203,7 +205,6 @@ extension MetricsEvent {
           bound: refusal.measurement?.bound)
       case .forged(let step, let samples, let areOverheard):
         .forged(step: step + 1, samples: samples, areOverheard: areOverheard)
-      case .adapted(let step, let share): .adapted(step: step + 1, share: share)
       case .nonFinite(let step): .nonFinite(step: step + 1)
       case .counted(let step, let counts): .counted(step: step, counts)
       }

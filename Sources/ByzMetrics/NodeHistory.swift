@@ -27,12 +27,6 @@ package struct NodeHistory: Sendable {
     }
   }
 
-  /// The seconds from sending a model to the arrival of a worker's momentum, and those that the server waits.
-  package struct StepTime: Sendable {
-    package let needed: Double
-    package let allowed: Double
-  }
-
   /// How a node entered a generation.
   package struct Entry: Sendable {
     package let step: Int
@@ -65,8 +59,8 @@ package struct NodeHistory: Sendable {
 
   package private(set) var steps: Downsampled<Step>
   package private(set) var evaluations: Downsampled<Evaluation>
-  /// By step and worker; nil if unknown.
-  package private(set) var times: Downsampled<[StepTime?]>
+  /// The last counts of each worker.
+  package private(set) var counts: [NodeID: MomentumCounts] = [:]
   /// The highest accuracy in a long run, which `evaluations` may lack.
   package private(set) var bestAccuracy: Double?
   /// The last generations since the run was started or resumed, by number.
@@ -93,12 +87,10 @@ package struct NodeHistory: Sendable {
     self.metrics = metrics
     evaluateEvery = training.evaluateEvery
     let maxCount = quorums.maxKeptSteps
-    let gatherEvery = training.gatherEvery
     steps = Downsampled(maxCount: maxCount)
     evaluations = Downsampled(unit: evaluateEvery)
-    times = Downsampled(unit: gatherEvery, maxCount: maxCount)
     losses = Downsampled(maxCount: maxCount)
-    distances = Downsampled(unit: gatherEvery, maxCount: maxCount)
+    distances = Downsampled(unit: training.gatherEvery, maxCount: maxCount)
     tallies = Downsampled(maxCount: maxCount)
     noSteps = Tally(of: role, in: quorums)
   }
@@ -125,8 +117,7 @@ package struct NodeHistory: Sendable {
 
   private func keeps(_ step: Int, for topic: MetricsLine.Topic) -> Bool {
     switch (role, topic) {
-    case (_, .step), (_, .omitted): true
-    case (.server, .counted): times.keeps(step)
+    case (_, .step), (_, .omitted), (.server, .counted): true
     // The last step need not be a multiple of the interval.
     case (.server, .evaluated): evaluations.keeps(step) || !step.isMultiple(of: evaluateEvery)
     default: false
@@ -147,13 +138,12 @@ package struct NodeHistory: Sendable {
       steps.removeSteps(after: step)
       tallies.removeSteps(after: step)
       evaluations.removeSteps(after: step)
-      times.removeSteps(after: step)
     case .omitted(let step, let omitted, let accuracy) where metrics.steps ~= step && omitted.isPossible(at: step):
       var tally = noSteps
       tally.add(omitted)
       tallies.add(tally, at: step)
       if let accuracy, 0...1 ~= accuracy { bestAccuracy = max(bestAccuracy ?? 0, accuracy) }
-    case .updated(let step, _, _, let projection, let noise) where role == .server && metrics.steps ~= step:
+    case .updated(let step, _, _, let projection, let noise, _) where role == .server && metrics.steps ~= step:
       count(event, at: step)
       noteCompletion(of: step, at: time)
       guard steps.keeps(step) || step == metrics.steps.upperBound else { return }
@@ -173,14 +163,7 @@ package struct NodeHistory: Sendable {
       if spending.count >= 2048 { spending.removeFirst(1024) }
       spending.append((step, epsilon))
     case .counted(let step, let workers) where metrics.steps ~= step:
-      let lastStep = metrics.steps.upperBound
-      times[step] = quorums.workerIDs.map { worker -> StepTime? in
-        guard let counts = workers[worker], counts.isPossible(in: lastStep), counts.neededMicroseconds > 0 else {
-          return nil
-        }
-        return StepTime(
-          needed: Double(counts.neededMicroseconds) / 1e6, allowed: Double(counts.allowedMicroseconds) / 1e6)
-      }
+      counts = workers.filter { quorums.contains($0.key) && $0.value.isPossible(in: metrics.steps.upperBound) }
     case .estimated(let step, let loss, let servers, _, let distances) where step > 0 && metrics.steps ~= step:
       count(event, at: step)
       noteCompletion(of: step, at: time)

@@ -10,11 +10,14 @@ public struct Tally: Equatable, Sendable {
   public var arrived: [Int] = []
   /// By worker: the number of steps in which the rule used its momentum. Empty for a worker's steps.
   public var used: [Int] = []
+  /// The number of steps with `InputReport.few`.
+  public var fewInputs = 0
 
-  package init(steps: Int = 0, arrived: [Int] = [], used: [Int] = []) {
+  package init(steps: Int = 0, arrived: [Int] = [], used: [Int] = [], fewInputs: Int = 0) {
     self.steps = steps
     self.arrived = arrived
     self.used = used
+    self.fewInputs = fewInputs
   }
 }
 
@@ -34,7 +37,8 @@ extension Tally {
       }
     }
     switch event {
-    case .updated(_, let workers, let selected, _, _) where !used.isEmpty:
+    case .updated(_, let workers, let selected, _, _, let hasFewInputs) where !used.isEmpty:
+      if hasFewInputs { fewInputs += 1 }
       count(workers + selected, .worker, in: &arrived)
       count(selected, .worker, in: &used)
     case .estimated(_, _, let servers, _, _) where used.isEmpty: count(servers, .server, in: &arrived)
@@ -49,6 +53,7 @@ extension Tally {
       for index in 0..<min(counts.count, more.count) { counts[index] += more[index] }
     }
     steps += other.steps
+    fewInputs += other.fewInputs
     add(other.arrived, to: &arrived)
     add(other.used, to: &used)
   }
@@ -56,6 +61,6 @@ extension Tally {
   /// Whether a node can have these counts after `step` steps.
   package func isPossible(at step: Int) -> Bool {
     steps >= 0 && steps <= step && used.count <= arrived.count && arrived.allSatisfy { $0 >= 0 && $0 <= steps }
-      && zip(used, arrived).allSatisfy { $0 >= 0 && $0 <= $1 }
+      && zip(used, arrived).allSatisfy { $0 >= 0 && $0 <= $1 } && 0...steps ~= fewInputs
   }
 }

@@ -30,8 +30,7 @@ struct ActivityWatch {
   // records learns of the cause first.
   private static let computingLimit = Limit(seconds: 6, steps: 3)
   private static let silenceLimit = Limit(seconds: 8, steps: 3.5)
-  private static let waitingLimit = Limit(
-    seconds: StallWatch.timeout / .seconds(1), steps: Double(StallWatch.usualSteps))
+  private let waitingLimit: Limit
   /// Shorter computations and waits count as training.
   private static let briefSeconds = 1.0
   /// After a longer gap between two checks, the node was paused or blocked, and could not listen.
@@ -69,6 +68,7 @@ struct ActivityWatch {
     stepsBetweenMessages = id.role == .worker || topology.agreesOnInputs ? turn + 2 : nil
     deltaSeconds = Double(topology.protocolConfiguration.agreementDeltaMilliseconds) / 1000
     spareServers = topology.maxCrashes(of: .server)
+    waitingLimit = Limit(seconds: StallWatch.timeout / .seconds(1), steps: topology.settings.usualStepsOfStall)
     stepStarts = [time]
     checkedAt = time
     awakeSince = time
@@ -187,7 +187,7 @@ struct ActivityWatch {
     switch heartbeat.state {
     case .computing where seconds >= Self.computingLimit.seconds(at: seen.stepSeconds):
       return StatusEvent(.computing, at: heartbeat.since, isLate: knowsUsualStep && !seen.isFinishing ? true : nil)
-    case .waiting where knowsUsualStep && seconds >= Self.waitingLimit.seconds(at: seen.stepSeconds):
+    case .waiting where knowsUsualStep && seconds >= waitingLimit.seconds(at: seen.stepSeconds):
       // The list only grows, so that peers cannot cause an event in every second.
       let known = recorded.event == .waiting ? recorded.peers ?? [] : []
       return StatusEvent(.waiting, at: heartbeat.since, peers: Set(known + heartbeat.peers).sorted())

@@ -18,8 +18,8 @@ final class Gradients {
   /// The step of the worker's own gradient that is being computed, and the generation that requested it.
   private var pending: (step: Int, generation: Int)?
   private var hasBegun = false
-  /// Whether the node waits for the work on the final model, or for a program that outlives its training.
-  private(set) var isProgramRunning = false
+  /// The calls of `awaitProgram` whose end the node has not seen.
+  private var awaitedEnds = 0
 
   /// - Parameters:
   ///   - state: the directory in which a user's program keeps its state.
@@ -68,7 +68,6 @@ final class Gradients {
         if let result = sample.validation {
           mailbox.post(.validated(step: step, result, parameters, generation: generation))
         }
-        if sample.ignoresWork { mailbox.post(.ignoresWork) }
         if sample.hasLeft, draw == 0 { return mailbox.post(.left(step: step)) }
         mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss, generation: generation))
       } catch {
@@ -103,7 +102,7 @@ final class Gradients {
 
   /// Lets the thread save and validate the final model, and a script end by itself: it may still save its model.
   func awaitProgram() {
-    isProgramRunning = true
+    awaitedEnds += 1
     thread.perform { [mailbox] source in
       do { try source.awaitEnd { mailbox.isInterrupted } } catch {
         mailbox.post(.failed("after its training loop: \(error)"))
@@ -112,5 +111,8 @@ final class Gradients {
     }
   }
 
-  func noteEndOfProgram() { isProgramRunning = false }
+  func noteEndOfProgram() { awaitedEnds -= 1 }
+
+  /// Whether the node waits for the work on the final model, or for a program that outlives its training.
+  var isProgramRunning: Bool { awaitedEnds > 0 }
 }

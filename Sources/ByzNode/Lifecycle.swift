@@ -4,6 +4,10 @@ import ByzSystem
 /// Whether a node still runs, and how it ends. The first reason to end counts, with the exceptions below.
 enum Lifecycle {
   case running
+  /// The node has its final model, and evaluates it.
+  case finishing
+  /// The node has written its result, and serves peers that are late.
+  case serving
   /// The node or its peers have left before the last step. It serves the others, and will then end like this.
   case departing(Conclusion)
   case ended(Conclusion)
@@ -21,6 +25,13 @@ enum Lifecycle {
   /// Whether the machine still gets events.
   var isActive: Bool { conclusion == nil }
 
+  var hasFinalModel: Bool {
+    switch self {
+    case .finishing, .serving: true
+    case .running, .departing, .ended: false
+    }
+  }
+
   var hasCompleted: Bool { conclusion?.outcome == .completed }
 
   var hasEndedOrderly: Bool { [.completed, .left, .stopped].contains(conclusion?.outcome) }
@@ -28,7 +39,7 @@ enum Lifecycle {
   /// Whether the node ends, or has ended, because too many peers have left.
   var isStopped: Bool {
     switch self {
-    case .running: false
+    case .running, .finishing, .serving: false
     case .departing(let conclusion), .ended(let conclusion): conclusion.outcome == .stopped
     }
   }
@@ -41,20 +52,24 @@ enum Lifecycle {
     if isActive { self = .departing(conclusion) } else if isStopped { self = .ended(conclusion) }
   }
 
-  /// In a new generation, a node that was departing takes part again.
+  /// In a new generation, a node that was departing or had its final model takes part again.
   mutating func enterGeneration() { if isActive { self = .running } }
 
   /// Ends a running node with `outcome`, and a departing one as it has planned.
   mutating func finish(_ outcome: Outcome, _ reason: String? = nil) {
     switch self {
-    case .running: self = .ended(Conclusion(outcome: outcome, reason: reason))
+    case .running, .finishing, .serving: self = .ended(Conclusion(outcome: outcome, reason: reason))
     case .departing(let conclusion): self = .ended(conclusion)
     case .ended: break
     }
   }
 
-  /// A worker that has completed all steps can still fail in its last validation, or after its program's loop.
+  mutating func noteFinalModel() { if case .running = self { self = .finishing } }
+
+  /// A worker that has completed all steps can still fail in its last validation, or after its program's loop. A later
+  /// failure only ends its service.
   mutating func fail(_ reason: String, as outcome: Outcome = .failed, status: Int32? = nil) {
+    if case .serving = self { return finish(.completed, reason) }
     if isActive || hasEndedOrderly { self = .ended(Conclusion(outcome: outcome, reason: reason, status: status)) }
   }
 }

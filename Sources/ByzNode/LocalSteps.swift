@@ -62,14 +62,12 @@ struct LocalSteps: GradientSource {
     var loss = 0.0
     var skippedExamples = 0
     var validation: Evaluation?
-    var ignoresWork = false
     var warnings: [String] = []
     var epsilon: Double?
     var trainingExamples: Int?
     func result(_ gradient: Vector) -> GradientSample {
       var result = GradientSample(
-        gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation,
-        ignoresWork: ignoresWork)
+        gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation)
       result.warnings = warnings
       result.epsilon = epsilon
       result.trainingExamples = trainingExamples
@@ -81,7 +79,6 @@ struct LocalSteps: GradientSource {
         at: position, step: (step + 1) * training.localSteps - count + local, draw: draw,
         poison: poison, work: work.map { WorkSize(batch: $0.batch) })
       validation = validation ?? sample.validation
-      ignoresWork = ignoresWork || sample.ignoresWork
       warnings += sample.warnings
       epsilon = sample.epsilon ?? epsilon
       trainingExamples = sample.trainingExamples

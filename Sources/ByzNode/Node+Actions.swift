@@ -148,6 +148,8 @@ extension Node {
       watchdog.isFinishing = true
       save(finalModel: parameters)
       gradients?.finish(with: parameters, in: generation)
+      gradients?.awaitProgram()
+      lifecycle.noteFinalModel()
     case .stalled:
       checkpoints.saveAll(machine.checkpoints)
       logger.warning("\(notice); step \(record.step) is saved, and this server keeps serving")
@@ -189,9 +191,10 @@ extension Node {
     switch report {
     case .updated(let step, let model, _, _, _), .resumed(let step, let model), .adopted(let step, let model, _):
       watchdog.isFinishing = step == topology.training.steps
+      if watchdog.isFinishing { lifecycle.noteFinalModel() }
       if let initial = record.takeInitialModel() { evaluations?.request(initial: initial) }
       if topology.training.evaluates(after: step) { evaluations?.request(step: step, model) }
-    case .nonFinite, .counted, .adapted, .estimated, .rejected, .forged, .inputs:
+    case .nonFinite, .counted, .estimated, .rejected, .forged, .inputs:
       break
     }
   }

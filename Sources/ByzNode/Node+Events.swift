@@ -81,10 +81,6 @@ extension Node {
       if lifecycle.isActive { try pass(.left(step: step)) }
       // If many scripts end in one step, the servers may have stopped before this one.
       if lifecycle.isStopped { handle(Notice.left(step: step)) }
-    case .ignoresWork:
-      guard lifecycle.isActive else { return }
-      log.throttled(.warning, "\(GradientSample.ignoredWorkText); this worker does the full work from now on")
-      try pass(.ignoresWork)
     case .saved(let checkpoint):
       if lifecycle.isActive, id.role == .server { try pass(.saved(checkpoint)) }
     case .programEnded(let warnings):
@@ -103,6 +99,9 @@ extension Node {
       record.note(detailsOf: sample)
     case .spent(let step, let epsilon):
       record.note(epsilon: epsilon, step: step)
+    case .interrupted
+    where lifecycle.hasFinalModel && (!topology.givesCertificate || directory.hasCertificate(in: topology)):
+      lifecycle.finish(.completed)
     case .interrupted:
       lifecycle.finish(.interrupted, "stopped by a signal at step \(record.reachedStep)")
     case .metricsRequested(let answer):

@@ -92,7 +92,7 @@ public final class Node {
   ) throws {
     self.id = id
     self.topology = topology
-    log = NodeLog(logger, of: id, in: directory)
+    log = NodeLog(logger, of: id, in: topology, directory: directory)
     initialModels = InitialModelCheck(in: topology, logger: logger)
     self.directory = directory
     try Self.checkSocketPaths(of: id, in: topology)
@@ -177,7 +177,10 @@ public final class Node {
     }
     watchdog.start()
     try pass(.start)
-    while lifecycle.isActive { try waitAndHandle() }
+    while lifecycle.isActive {
+      try waitAndHandle()
+      if case .finishing = lifecycle, !hasUnfinishedWork { try beginServing() }
+    }
     watchdog.isFinishing = true
     let hasCompleted = lifecycle.hasCompleted
     if hasCompleted { try watchdog.noteCompletion() }
@@ -200,6 +203,19 @@ public final class Node {
     directory.record(StatusEvent(.ended, error: conclusion.reason, outcome: conclusion.outcome), of: id)
     return try record.finish(
       conclusion.outcome, reason: conclusion.reason, traffic: links.report(silentFor: .zero).counters)
+  }
+
+  /// Writes the node's result, so that a launcher need not wait until late peers have been served.
+  private func beginServing() throws {
+    // Otherwise the node tries again at its end.
+    guard id.role == .worker || checkpoints.hasJustWritten(topology.training.steps) else { return }
+    lifecycle = .serving
+    (evaluations?.best ?? gradients?.best)?.write()
+    let traffic = try links.report(silentFor: .zero).counters
+    do { try record.finish(.completed, reason: nil, traffic: traffic, isServing: true) } catch {
+      logger.warning("\(error); the node tries again at its end")
+    }
+    logger.info("has its result, and serves the peers that still lack the final model")
   }
 
   private var hasUnfinishedWork: Bool { evaluations?.isIdle == false || gradients?.isProgramRunning == true }

@@ -2,6 +2,7 @@ import ByzProtocol
 import ByzRecord
 import ByzSystem
 import ByzText
+import ByzTopology
 import Logging
 
 /// A node's log. It stays short, whatever peers do. Other threads may use only `logger`.
@@ -16,11 +17,11 @@ final class NodeLog {
 
   private static let trimIntervalMilliseconds = 100
 
-  init(_ logger: Logger, of id: NodeID, in directory: RunDirectory) {
+  init(_ logger: Logger, of id: NodeID, in topology: Topology, directory: RunDirectory) {
     self.logger = logger
     self.id = id
     self.directory = directory
-    influence = InfluenceWatch(of: id)
+    influence = InfluenceWatch(of: id, in: topology)
   }
 
   /// Logs an event that a peer can cause at will (`LogThrottle`).
@@ -72,10 +73,6 @@ final class NodeLog {
       if let line = throttle.note(line) { logger.warning("step \(step): \(line)") }
     case .counted(_, let counts):
       if let own = counts[id], let warning = influence.warning(after: own) { logger.warning("\(warning)") }
-    case .adapted(let step, let share):
-      let line =
-        share < 1 ? "this worker computes less, so that it arrives in time" : "this worker does the full work again"
-      if let line = throttle.note(line) { logger.notice("step \(step), \(percent(share)) of the work: \(line)") }
     case .inputs(let step, .gaveUp):
       let line = "the servers have not agreed on the inputs in time, and this one continues with its own"
       if let line = throttle.note(line) { logger.notice("step \(step): \(line)") }

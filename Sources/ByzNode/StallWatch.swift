@@ -2,6 +2,8 @@ import ByzProtocol
 
 /// Notices that a step takes much longer than usual.
 struct StallWatch {
+  /// For how many usual steps a node is at one step before it counts as stalled.
+  var usualSteps = 4.0
   private var step: Int?
   private var stepTimes = RecentTimes()
   private var since = ContinuousClock.now
@@ -10,7 +12,6 @@ struct StallWatch {
   /// How long a node is at one step before it logs that it is stalled, if that is more than `usualSteps` usual steps;
   /// and then until it logs this again.
   static let timeout = Duration.seconds(10)
-  static let usualSteps = 4
   static let pause = Duration.seconds(30)
 
   /// The first step can take any time, and a worker's includes no waiting for servers.
@@ -31,7 +32,7 @@ struct StallWatch {
   ///   - hasQuorum: whether enough peers have sent anything meanwhile.
   ///   - startGrace: for how long peers may be loading their programs.
   func isStall(_ time: Duration, hasQuorum: Bool, startGrace: Duration) -> Bool {
-    knowsUsualStep || (!hasQuorum && time >= stepTimes.median.map { $0 * Self.usualSteps } ?? startGrace)
+    knowsUsualStep || (!hasQuorum && time >= stepTimes.median.map { $0 * usualSteps } ?? startGrace)
   }
 
   /// For how long the node has been stalled at `step`; nil if no log line is due.
@@ -40,10 +41,15 @@ struct StallWatch {
       if self.step != nil { stepTimes.record(now - since) }
       self.step = step
       since = now
-      nextMessage = now + max(Self.timeout, (usualStep ?? .zero) * Self.usualSteps)
+      nextMessage = now + max(Self.timeout, (usualStep ?? .zero) * usualSteps)
     }
     guard now >= nextMessage else { return nil }
     nextMessage = now + Self.pause
     return now - since
   }
+}
+
+extension ProtocolSettings {
+  /// `StallWatch.usualSteps` of a run. A step in which servers wait for a dead worker is no stall.
+  var usualStepsOfStall: Double { max(4, graceShare + 2) }
 }

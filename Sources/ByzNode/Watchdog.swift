@@ -42,6 +42,7 @@ final class Watchdog {
     self.log = log
     self.wasRestarted = wasRestarted
     self.directory = directory
+    stall.usualSteps = topology.settings.usualStepsOfStall
     activity = ActivityWatch(of: id, in: topology, at: Self.now)
   }
 

@@ -102,8 +102,6 @@ enum NodeEvent: Sendable {
   case spent(step: Int, epsilon: Double)
   /// The worker's own training loop has ended instead of computing this step.
   case left(step: Int)
-  /// The worker's program has not reduced its work, as it was asked to.
-  case ignoresWork
   /// The worker's program has ended after its training loop.
   case programEnded(warnings: [String])
   case program(ProgramEvent)

@@ -41,7 +41,8 @@ struct PythonEvaluator: Evaluator {
     let (answer, _): (Answer, Vector) = try model.perform(
       PythonRequest(
         task: .evaluate, threads: run.threads, batch: run.batch, poison: run.targetedPoison.map(PythonPoison.init),
-        staysAtSite: run.staysAtSite ? true : nil, path: run.dataPath ?? model.dataPath),
+        staysAtSite: run.staysAtSite ? true : nil, path: run.dataPath ?? model.dataPath,
+        limitMilliseconds: run.stepLimitMilliseconds),
       seed: run.seed, at: parameters)
     return try answer.evaluation(by: model.program.path)
   }

@@ -269,7 +269,8 @@ extension PythonModel: WorkloadKind {
         "For a program that calls `byzsgd.join`: each worker runs it under `torchrun` with this number of ranks."),
       "step_limit_ms": .integer(in: ProgramOptions.stepLimits).described(
         "A worker [restarts its program](../guides/failures.md#programs-that-fail) "
-          + "if that computes one step for longer. Each site chooses its own limit. Default: none."),
+          + "if that computes one step for longer, and a node gives up an evaluation that takes longer. Each site "
+          + "chooses its own limit. Default: none."),
       "arguments": ProgramOptions.argumentsSchema.described("The program's command-line arguments, at all nodes."),
       "last_arguments": ProgramOptions.argumentsSchema.described(
         "Arguments that follow those of the model and of the node. What follows `--` in a command replaces them."),

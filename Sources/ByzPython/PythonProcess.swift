@@ -212,8 +212,7 @@ final class PythonProcess {
         if ready == 0, !process.isPaused { waitedMilliseconds += Self.pollMilliseconds }
         guard let limit, waitedMilliseconds > limit else { continue }
         process.kill()
-        throw PythonError(
-          program: program, problem: "a step took longer than step_limit_ms: \(limit)", isOverLimit: true)
+        throw PythonError(program: program, problem: "it took longer than step_limit_ms: \(limit)", isOverLimit: true)
       }
       var buffer = [UInt8](repeating: 0, count: 1 << 16)
       let count = try? Errno.check(recv(socket.rawValue, &buffer, buffer.count, Int32(MSG_DONTWAIT)))

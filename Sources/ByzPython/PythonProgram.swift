@@ -96,7 +96,10 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     try lock.withLock {
       // There is only one final model, so gradients show that the program works.
       let hasSucceeded = succeeded.contains(request.task == .finish ? .gradient : request.task)
-      return try retrying(hasSucceeded: hasSucceeded, isPrivate: request.privacy != nil) {
+      // Servers could provoke a lack of memory with a model, and learn about private examples from the delay. The run
+      // does not need an evaluation, and its result must not wait for several.
+      let mayExceedLimits = request.privacy == nil && (request.task == .gradient || request.limitMilliseconds == nil)
+      return try retrying(hasSucceeded: hasSucceeded, afterLimits: mayExceedLimits) {
         let running = try start(seed: seed)
         if let difference = description.difference(from: running.description) {
           let advice =
@@ -132,13 +135,12 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   /// Runs `body`. Repeats it in a new process if the program was killed, ran out of memory or time, or died at a task
   /// that succeeded before.
   ///
-  /// - Parameter isPrivate: a private worker is not restarted for lack of memory. Servers could provoke that with a
-  ///   model, and learn about its examples from the delay.
-  private func retrying<Result>(hasSucceeded: Bool, isPrivate: Bool = false, _ body: () throws -> Result) throws
+  /// - Parameter afterLimits: whether to repeat it for lack of memory or time.
+  private func retrying<Result>(hasSucceeded: Bool, afterLimits: Bool = true, _ body: () throws -> Result) throws
     -> Result
   {
     func mayPass(_ error: PythonError) -> Bool {
-      error.wasKilled || (error.hasDied && hasSucceeded) || (error.isOverLimit && !isPrivate)
+      error.wasKilled || (error.hasDied && hasSucceeded) || (error.isOverLimit && afterLimits)
     }
     for _ in 1..<Self.maxAttempts {
       do { return try body() } catch let error as PythonError where mayPass(error) {

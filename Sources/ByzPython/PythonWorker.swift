@@ -22,15 +22,13 @@ final class PythonWorker {
     /// Whether the program's own loop has ended early. It has then written no vector.
     let hasLeft: Bool?
     let validation: PythonEvaluator.Answer?
-    /// Those of `batch` and `local_steps` that were reduced, and that the program has not read.
-    let unread: [String]?
     let warnings: [String]?
     let epsilon: Double?
     /// Whether the ledger lacks the beginning of the run, so that no `epsilon` can be stated.
     let isEpsilonUnknown: Bool?
 
     enum CodingKeys: String, CodingKey {
-      case loss, examples, validation, unread, resets, warnings, epsilon
+      case loss, examples, validation, resets, warnings, epsilon
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
       case isEpsilonUnknown = "is_epsilon_unknown", trainingExamples = "training_examples"
     }
@@ -93,7 +91,6 @@ final class PythonWorker {
   func finish(with parameters: Vector, of step: Int) throws -> Evaluation? {
     var request = makeRequest(step: step)
     request.task = .finish
-    request.limitMilliseconds = nil
     if step == run.steps { request.validates = true }
     request.savesState = request.savesState.map { _ in false }
     return try perform(request, at: parameters).answer.validation?.evaluation(by: model.program.path)
@@ -110,15 +107,14 @@ final class PythonWorker {
   func sample(in reply: Reply, draw: Int, work: WorkSize?) throws -> GradientSample {
     let answer = reply.answer
     var gradient = reply.vector
-    if let work, work.localSteps < run.localSteps, answer.unread?.contains("local_steps") != true {
+    if let work, work.localSteps < run.localSteps {
       // Extrapolates the optimizer's steps, so that the vector is as long as other workers'.
       gradient = gradient.dropLast(model.statistics).scaled(by: Float(run.localSteps) / Float(work.localSteps))
         .joined(withLast: model.statistics, of: gradient)
     }
     var sample = GradientSample(
       gradient: gradient, loss: answer.loss ?? .nan, skippedExamples: max(0, answer.skippedExamples ?? 0),
-      validation: try answer.validation?.evaluation(by: model.program.path),
-      ignoresWork: answer.unread?.isEmpty == false)
+      validation: try answer.validation?.evaluation(by: model.program.path))
     sample.trainingExamples = answer.trainingExamples.flatMap { 1...NumberBounds.maxValue ~= $0 ? $0 : nil }
     sample.warnings = answer.warnings ?? []
     sample.epsilon = answer.isEpsilonUnknown == true ? Double.nan : answer.epsilon

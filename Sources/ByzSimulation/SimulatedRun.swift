@@ -39,8 +39,6 @@ public final class SimulatedRun {
   private var validated: [NodeID: ValidatedModel] = [:]
   private var noise: HonestNoise
   private var proofs: [NodeID: [(holder: NodeID, evidence: Evidence)]] = [:]
-  /// The workers whose programs have not reduced their work.
-  private var ignoringWork: Set<NodeID> = []
   private let interruption = Interruption()
   private var sources: [(node: NodeID, source: any GradientSource)] = []
 
@@ -82,10 +80,6 @@ public final class SimulatedRun {
         return ObservedSource(source: source) { step, model, sample in
           self.records[node]?.note(detailsOf: sample)
           if let epsilon = sample.epsilon { self.records[node]?.note(epsilon: epsilon, step: step) }
-          if sample.ignoresWork, self.ignoringWork.insert(node).inserted {
-            self.display.show(
-              "warning: \(node): \(GradientSample.ignoredWorkText); the simulation treats it as reduced")
-          }
           guard let result = sample.validation else { return }
           self.records[node]?.note(validation: result, step: step)
           self.validated[node] = ValidatedModel(result, of: model, step: step)
@@ -184,10 +178,7 @@ public final class SimulatedRun {
       uniqueKeysWithValues: topology.quorums.nodeIDs.map {
         ($0, NodeOutcome(nodeOutcome(of: $0), hasFailed: failures[$0] != nil))
       })
-    switch RunResult.early(nodeOutcomes, in: topology)?.outcome {
-    case .diverged, .failed: throw Stop()
-    case .completed, .interrupted, .left, .stopped, nil: break
-    }
+    if [.diverged, .failed].contains(RunResult(nodeOutcomes, in: topology).outcome) { throw Stop() }
     if topology.faults[node] == nil, let reason = nodeOutcomes[node]?.reason {
       display.show(
         "\(node) ended at step \(records[node]?.step ?? 0): \(reason.sanitized(atMost: NodeOutcome.maxReasonLength))")
@@ -302,7 +293,7 @@ extension SimulatedRun {
       let result = try evaluation(of: parameters, by: server)
       records[server]?.note(result, step: step)
       best[server]?.note(result, of: parameters, step: step)
-    case .estimated, .rejected, .forged, .nonFinite, .counted, .adapted, .inputs:
+    case .estimated, .rejected, .forged, .nonFinite, .counted, .inputs:
       break
     }
   }

@@ -47,8 +47,9 @@ extension Draw {
 
   /// Gives gradients 1 ms to 10 minutes, each worker its own speed, and each server its own distance.
   fileprivate mutating func makeTimely(_ topology: inout Topology, hasFailures: Bool) {
+    let graceShare = pick([4, 4, 0.25, 0.5])
     // A topology cannot plan a failure later than 1e7 ms.
-    let maxGradient = hasFailures ? 2e6 / Double(topology.training.steps) : .infinity
+    let maxGradient = hasFailures ? 2.5e6 / (1 + graceShare) / Double(topology.training.steps) : .infinity
     let gradient = pick([1, 5, 20, 20, 100, 1000, 20_000, 120_000, 600_000].filter { $0 <= maxGradient })
     let delay = min(pick([0.5, 1, 4, 20]), happens(0.1) ? gradient : gradient / 32)
     var schedule = Schedule(delay: pick([0.1, 1]) * delay...delay, gradient: gradient)
@@ -61,13 +62,12 @@ extension Draw {
       retryMilliseconds: max(5, Int(gradient / pick([1, 4, 20]))),
       checkpointEvery: pick([1, 3, 10]))
     settings.memoryCheckEvery = topology.settings.memoryCheckEvery
-    settings.graceShare = pick([0.25, 0.25, 0.5])
+    settings.graceShare = graceShare
     if hasFailures { settings.lingerMilliseconds = 10_000_000 }
 
     // The slowest prompt workers use nearly all of the slack. In some scenarios, others are far slower.
     let slack = max(0, settings.graceShare * gradient - 4 * delay)
-    let lags = [0, 0, 0, 0.5, 0.99, 0.99] + (happens(0.3) ? [1.5, 8] : [])
-    if lags.contains(where: { $0 > 1 }) || happens(0.5) { settings.adaptAboveMilliseconds = 0 }
+    let lags = [0, 0, 0, 0.5, 0.99, 0.99] + (happens(0.3) ? [1.5, graceShare < 1 ? 8 : 2.5] : [])
     for worker in topology.quorums.workerIDs {
       let lag = pick(lags) * slack
       let distance = happens(0.2) ? min(lag / 4, 100) : 0
@@ -87,7 +87,7 @@ extension Draw {
   /// Adds the restarts and outages of `drawn`, and cuts a server off. All are over early, so that the servers have time
   /// to repair their memories.
   fileprivate mutating func addEarlyFailures(like drawn: Schedule, to topology: inout Topology) {
-    let step = topology.schedule.usualStep
+    let step = topology.usualStep
     let scale = Double(topology.training.steps) * step / 4 / max(1, drawn.lastFailure)
     topology.schedule.restarts = drawn.restarts.map {
       Schedule.Restart($0.node, at: ($0.at * scale).rounded(), after: $0.after, hasDisk: $0.hasDisk)
@@ -104,7 +104,7 @@ extension Draw {
     let quorums = topology.quorums
     if happens(0.8) { topology.faults = topology.faults.filter { $0.key.role == .worker } }
     let end = Swarm.run(topology).end.seconds * 1000
-    let step = topology.schedule.usualStep
+    let step = topology.usualStep
     let servers = shuffled(quorums.serverIDs).prefix(quorums.servers.byzantine)
     for node in servers + shuffled(quorums.workerIDs).prefix(integer(0...2)) {
       let lead = time(within: pick([4 * topology.schedule.delay.upperBound, step, 3 * step]))
@@ -143,9 +143,14 @@ extension Draw {
   }
 }
 
-extension Schedule {
+extension Topology {
   /// About the milliseconds of a step without attackers.
-  fileprivate var usualStep: Double { 1.25 * gradient + 5 * delay.upperBound }
+  fileprivate var usualStep: Double {
+    let slowest = schedule.workerGradients.values.reduce(schedule.gradient, max)
+    return min(slowest, (1 + settings.graceShare) * schedule.gradient) + 5 * schedule.delay.upperBound
+  }
+}
 
+extension Schedule {
   fileprivate var lastFailure: Double { (restarts.map(\.at) + outages.map(\.at)).max() ?? 0 }
 }

@@ -184,15 +184,13 @@ extension Draw {
     }
   }
 
-  /// In one of three scenarios some workers need their own time for a gradient, and late ones reduce their work.
+  /// In one of three scenarios some workers need their own time for a gradient.
   fileprivate mutating func addSpeeds(
     to schedule: inout Schedule, _ training: inout TrainingParameters, _ settings: inout ProtocolSettings,
     _ quorums: Quorums
   ) {
-    settings.adaptAboveMilliseconds = 0
     guard happens(0.33) else { return }
-    settings.adaptAboveMilliseconds = 1
-    settings.graceShare = pick([0, 0.25, 0.25, 1])
+    settings.graceShare = pick([0, 0.25, 4, 1])
     training.batch = pick([1, 8, 32])
     for worker in some(of: quorums.workerIDs) {
       schedule.workerGradients[worker] = pick([0, 1.3, 3, 10]) * max(1, schedule.gradient)

@@ -15,6 +15,7 @@ package enum Vocabulary: String {
         "training.mode": "set the top-level field 'protocol' to agreed (the default), paper or synchronous",
         "quorum.signatures": "leave it out, since the default protocol signs; 'protocol: paper' does not",
         "quorum.agreement": "leave it out, since the default protocol agrees on inputs; 'protocol: paper' does not",
+        "quorum.adapt_above_ms": "leave it out; servers wait for slow workers, or you give these the field 'work'",
         "launch.files": "move the program and these files into a directory of their own, which is sent as a whole",
         "model.process": "each worker now has its own Python process, so leave it out",
         "quorum.delta_floor_ms": "Delta is no longer measured; set 'quorum.delta_ms'",

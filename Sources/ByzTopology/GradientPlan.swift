@@ -8,20 +8,22 @@ import ByzWorkload
 /// | --- | --- | --- | --- |
 /// | one gradient a step | its source | the worker's machine | eta |
 /// | several gradients a step | `LocalSteps`, with one call of the source each | `LocalSteps` | eta for each |
-/// | own optimizer | its source, in one call | its source | as far as the workers moved |
+/// | own optimizer | its source, in one call | its source | eta times as far as the workers moved |
 package struct GradientPlan {
   /// How often a step calls the source of gradients.
   package let calls: Int
   package let gradientsPerCall: Int
   package let machineTraining: TrainingParameters
-  /// The work that a slow worker can reduce. A program with its own loop chooses its batches itself.
+  /// The work of which a worker can do a share. A program with its own loop chooses its batches itself.
   package let full: WorkSize
 
   package init(_ training: TrainingParameters, on model: any Workload) {
     var left = training
     if model.hasOwnOptimizer {
       left.localSteps = 1
-      left.learningRate = LearningRate(initial: 1)
+      let outer = training.learningRate
+      left.learningRate = LearningRate(
+        initial: outer.initial, decaySteps: outer.decaySteps.map { $0 / Double(training.localSteps) })
       left.warmupSteps = 0
       left.cooldownSteps = 0
     }

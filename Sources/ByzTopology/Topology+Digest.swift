@@ -36,7 +36,7 @@ package func sha256(ofFileAt path: String) throws(Failure) -> [UInt8] {
 
 extension Topology {
   /// Raise it whenever the same file gets another digest or other terms, as with a new shared field or default.
-  public static let formatVersion = 3
+  public static let formatVersion = 4
 
   /// The SHA-256 of everything that all nodes of a run must agree on. Nodes with different digests cannot train
   /// together.

@@ -34,10 +34,9 @@ extension Topology {
     return options
   }
 
-  /// How long the program of `node` may take for a step; nil for no limit.
+  /// How long the program of `node` may take for a step or an evaluation; nil for no limit.
   func stepLimitMilliseconds(of node: NodeID) -> Int? {
-    guard node.role == .worker else { return nil }
-    return nodes[node]?.program.stepLimitMilliseconds ?? model.python?.options.stepLimitMilliseconds
+    nodes[node]?.program.stepLimitMilliseconds ?? model.python?.options.stepLimitMilliseconds
   }
 
   var hasStepLimit: Bool { quorums.workerIDs.contains { stepLimitMilliseconds(of: $0) != nil } }

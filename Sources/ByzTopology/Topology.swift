@@ -114,7 +114,7 @@ public struct NodePlacement: Hashable, Sendable {
   public var bus: String?
   /// The organisation that runs it, if that has another name than the host.
   public var site: String?
-  /// The largest share of a step's work that a worker does, above 0 and at most 1; nil for 1.
+  /// The share of a step's work that a worker does, above 0 and at most 1; nil for 1.
   public var workShare: Double?
   /// How its Python program is started, in addition to the model's options.
   package var program = ProgramOptions()
@@ -148,10 +148,17 @@ public struct NodePlacement: Hashable, Sendable {
   }
 }
 
-/// A field of `training` whose default depends on the model's program.
+/// The key of a field whose default depends on the model's program, or on the number of steps that it chooses.
 package enum ProgramDefault: String, CaseIterable, Sendable {
   case steps, momentum
   case cooldown = "cooldown_steps"
+  case learningRate = "learning_rate"
+  case evaluateEvery = "evaluate_every"
+  case gatherEvery = "gather_every"
+  case memoryCheckEvery = "memory_check_every"
+  case checkpointEvery = "every"
+
+  static let intervals: Set<Self> = [.evaluateEvery, .gatherEvery, .memoryCheckEvery, .checkpointEvery]
 }
 
 private struct ComparableWorkload: Sendable, Equatable {
@@ -200,11 +207,14 @@ extension Topology {
       $0.model = model
       guard model.isDescribed else { return }
       if leftToProgram.contains(.momentum), model.hasOwnOptimizer { $0.training.momentum = nil }
+      if leftToProgram.contains(.learningRate), model.hasOwnOptimizer {
+        $0.training.learningRate = LearningRate(initial: 1)
+      }
       if leftToProgram.contains(.cooldown), !model.hasOwnOptimizer {
         $0.training.cooldownSteps = training.defaultCooldownSteps
       }
       // The length of a program's own loop is known only after a dry run.
-      $0.leftToProgram.formIntersection(model.loop.mayEndEarly ? [.steps] : [])
+      $0.leftToProgram.formIntersection(model.loop.mayEndEarly ? ProgramDefault.intervals.union([.steps]) : [])
     }
   }
 
@@ -244,6 +254,29 @@ extension Topology {
     training.steps = steps
     training.cooldownSteps = min(training.cooldownSteps, training.gradientCount)
     leftToProgram.remove(.steps)
+    setDefaultIntervals()
+  }
+
+  /// Fits the intervals that the file omits to the length of the run. One without an effect keeps its value.
+  mutating func setDefaultIntervals() {
+    let long = (training: TrainingParameters(), settings: ProtocolSettings())
+    if leftToProgram.contains(.evaluateEvery) {
+      training.evaluateEvery = min(training.fiftieth, long.training.evaluateEvery)
+    }
+    if leftToProgram.contains(.checkpointEvery) {
+      let affordable = training.privacy?.checkpointInterval(steps: training.steps) ?? .max
+      settings.checkpointEvery = min(training.fiftieth, long.settings.checkpointEvery, affordable)
+    }
+    if leftToProgram.contains(.gatherEvery), quorums.servers.count > 1 {
+      let canEquivocate = protocolKind == .paper && quorums.servers.byzantine > 0
+      let longest = canEquivocate ? TrainingParameters.protectiveGatherInterval : long.training.gatherEvery
+      training.gatherEvery = min(training.fiftieth, longest)
+    }
+    if leftToProgram.contains(.memoryCheckEvery), agreesOnInputs {
+      // A short run would end before a restarted server's memory is repaired, and loses little if it is cleared.
+      settings.memoryCheckEvery = training.steps < 500 ? training.fiftieth : long.settings.memoryCheckEvery
+    }
+    if knowsSteps { leftToProgram.subtract(ProgramDefault.intervals) }
   }
 
   /// The parameters of the protocol's state machines.

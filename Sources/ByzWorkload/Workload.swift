@@ -253,8 +253,6 @@ public struct GradientSample: Sendable {
   public let hasLeft: Bool
   /// The quality of the global model on the worker's own validation data, if it was measured.
   public var validation: Evaluation?
-  /// Whether the user's program was asked to reduce its work, but never read the requested amount.
-  public var ignoresWork = false
   /// How often the user's program has reset its optimizer since the previous sample.
   public var resets = 0
   /// New warnings from the user's program.
@@ -262,16 +260,11 @@ public struct GradientSample: Sendable {
   /// The privacy budget that the worker has spent on the run so far; nil if unchanged, and NaN if unknown.
   public var epsilon: Double?
 
-  package static let ignoredWorkText =
-    "the program does the full work: its loss needs whole batches, or it calls byzsgd.tasks without reduces_work=True"
-
   /// A gradient with its loss.
   public init(
-    gradient: Vector, loss: Double, skippedExamples: Int = 0, hasLeft: Bool = false, validation: Evaluation? = nil,
-    ignoresWork: Bool = false
+    gradient: Vector, loss: Double, skippedExamples: Int = 0, hasLeft: Bool = false, validation: Evaluation? = nil
   ) {
     self.validation = validation
-    self.ignoresWork = ignoresWork
     self.gradient = gradient
     self.loss = loss
     self.skippedExamples = skippedExamples

@@ -41,7 +41,7 @@ func measure(
   case .completed:
     throw Failure(description: "\(topology.name) lost \(summary.lost.joined(separator: ", ")): nothing was measured")
   case .interrupted: throw Interrupted()
-  case .failed, .diverged, .left, .stopped:
+  case .failed, .diverged, .uncertified, .left, .stopped:
     throw Failure(description: "\(topology.name) did not complete: \(summary.reasons.joined(separator: "; "))")
   }
 }

@@ -28,6 +28,12 @@ import Testing
     #expect(aggregate(inputs, inputs.map { _ in Vector([4]) }, f: 1).vector == Vector([1.4]))
   }
 
+  /// The outlier decides which honest value is the median.
+  @Test func noInputOfAMedianIsUnused() {
+    let result = rule.aggregate([0, 1, 9].map { Vector([$0]) }, tolerating: 1)
+    #expect(result.vector == Vector([1]) && result.selected == [0, 1, 2])
+  }
+
   /// Beyond 16 inputs, a network sorts them. Beyond 16,384 elements, there are several chunks.
   @Test(arguments: [(3, 1, 1), (4, 1, 33), (7, 2, 17_001), (16, 3, 70), (17, 8, 65), (30, 6, 100)])
   func equalsTheFormula(n: Int, f: Int, d: Int) {

@@ -56,6 +56,20 @@ import Testing
     #expect(isRestarted == hasCompletedStep)
   }
 
+  /// With long steps, a node with a full disk runs for a while each time.
+  @Test func thePausesGrowWhileANodeFailsForOneCause() {
+    var now = MonotonicTime(milliseconds: 0)
+    var restarts = NodeProcesses.Restarts()
+    let full = ExitReason.exited(ExitStatus.temporary)
+    let pauses = [full, full, full, killed, killed].map { exit in
+      restarts.begin(at: now)
+      now = MonotonicTime(milliseconds: now.milliseconds + 3_600_000)
+      _ = restarts.plan(after: exit, hasCompletedStep: true, at: now)
+      return restarts.nextStart.map { $0.milliseconds - now.milliseconds }
+    }
+    #expect(pauses == [500, 1_000, 2_000, 500, 500])
+  }
+
   /// Data may appear minutes after the SSH server.
   @Test func afterARestartOfTheHostANodeThatFailsIsTriedForTenMinutes() throws {
     var now = MonotonicTime(milliseconds: 0)

@@ -47,6 +47,19 @@ import Testing
     return Dictionary(uniqueKeysWithValues: nodes.map { ($0, .ended(.exited(outcome == .completed ? 0 : 1))) })
   }
 
+  /// The summary; nil unless the launcher would end now.
+  private func result(of watch: RunWatch, in topology: Topology) throws -> RunSummary? {
+    guard watch.stage == .over else { return nil }
+    watch.writeExits()
+    return try directory.summarize(topology)
+  }
+
+  /// Lets `node` say that it computes at `step`.
+  private func beat(_ node: NodeID, at milliseconds: Int, step: Int = 3) throws {
+    try directory.makeDirectory(of: node)
+    directory.write(Heartbeat(time: Double(milliseconds), step: step, state: .computing, since: 0), of: node)
+  }
+
   private func later(_ milliseconds: Int) -> MonotonicTime {
     MonotonicTime(milliseconds: start.milliseconds + milliseconds)
   }
@@ -57,11 +70,11 @@ import Testing
     var exits = try end([.server(2), .worker(1)], .completed, in: topology)
     #expect(watch.note(exits, at: 1, now: start).isEmpty)
     #expect(watch.note(exits, at: 1, now: later(100 * longWait)).isEmpty)
-    #expect(watch.result == nil)
+    #expect(watch.stage != .over)
     exits.merge(try end(servers + workers, .completed, in: topology)) { $1 }
     #expect(watch.note(exits, at: 3, now: later(101 * longWait)).isEmpty)
-    #expect(watch.result?.outcome == .completed)
-    #expect(watch.result?.lost == [])
+    #expect(try result(of: watch, in: topology)?.outcome == .completed)
+    #expect(try result(of: watch, in: topology)?.lost == [])
   }
 
   @Test func aSingleNodeThatDivergedIsLost() throws {
@@ -69,12 +82,12 @@ import Testing
     var watch = RunWatch(of: topology, in: directory)
     var exits = try end([.server(2), .worker(1)], .diverged, in: topology)
     #expect(watch.note(exits, at: 1).count == 2)
-    #expect(watch.result == nil)
+    #expect(watch.stage != .over)
     let others = (servers + workers).filter { exits[$0] == nil }
     exits.merge(try end(others, .completed, in: topology)) { $1 }
     _ = watch.note(exits, at: 3)
-    #expect(watch.result?.outcome == .completed)
-    #expect(watch.result?.lost == [.server(2), .worker(1)])
+    #expect(try result(of: watch, in: topology)?.outcome == .completed)
+    #expect(try result(of: watch, in: topology)?.lost == ["server-2", "worker-1"])
   }
 
   /// Otherwise one host could end a run that tolerates its silence.
@@ -92,17 +105,18 @@ import Testing
     var watch = RunWatch(of: topology, in: directory)
     let exits = try end([.worker(0)], .left, in: topology).merging(end([.worker(1)], .failed, in: topology)) { $1 }
     _ = watch.note(exits, at: 1, now: start)
-    #expect(watch.result == nil)
+    #expect(watch.stage != .over)
     _ = watch.note(exits, at: 1, now: later(longWait))
-    #expect(watch.result?.outcome == .stopped)
-    #expect(watch.result?.lost == [.worker(1)])
+    _ = try end(servers + workers[2...], .interrupted, in: topology)
+    #expect(try result(of: watch, in: topology)?.outcome == .stopped)
+    #expect(try result(of: watch, in: topology)?.lost == ["worker-1"])
   }
 
   @Test func withoutByzantineNodesOneSuffices() throws {
     let topology = try topology(byzantine: 0)
     var watch = RunWatch(of: topology, in: directory)
     _ = watch.note(try end([.worker(2)], .diverged, in: topology), at: 1)
-    #expect(watch.result?.outcome == .diverged)
+    #expect(try result(of: watch, in: topology)?.outcome == .diverged)
   }
 
   /// Nodes are down one after the other, so the run never loses more than one.
@@ -112,12 +126,12 @@ import Testing
     for node in servers + workers {
       let messages = watch.note([node: .ended(.signalled(9))], at: 1)
       #expect(
-        messages.last?.hasPrefix("\(node) was killed by signal 9 (Killed) at step 1") == true && watch.result == nil)
+        messages.last?.hasPrefix("\(node) was killed by signal 9 (Killed) at step 1") == true && watch.stage != .over)
       #expect(watch.note([:], at: 1) == ["\(node) was restarted"])
     }
     #expect(watch.note(try end(servers + workers, .completed, in: topology), at: 3).isEmpty)
-    #expect(watch.result?.outcome == .completed)
-    #expect(watch.result?.lost == [])
+    #expect(try result(of: watch, in: topology)?.outcome == .completed)
+    #expect(try result(of: watch, in: topology)?.lost == [])
   }
 
   /// After the launcher's own network is back, hosts are reached one after the other.
@@ -127,31 +141,53 @@ import Testing
     let exits = try end(Array(servers.dropLast() + workers), .completed, in: topology)
     for time in [0, 50_000] { #expect(watch.note(exits, at: 3, unreachable: [.server(4)], now: later(time)).isEmpty) }
     #expect(watch.note(exits, at: 3, unreachable: [.server(4)], now: later(51_000)).count == 1)
-    #expect(watch.result?.outcome == .completed)
-    #expect(watch.result?.lost == [.server(4)])
+    #expect(try result(of: watch, in: topology)?.outcome == .completed)
+    #expect(try result(of: watch, in: topology)?.lost == ["server-4"])
   }
 
-  /// A script may take long to save its model, and a server to evaluate its own, but not on a host that is gone.
-  @Test func nodesOfADeadHostGetNoTimeForTheirScripts() throws {
-    var topology = try topology()
-    topology.model = try Topology(
-      yaml: """
-        model: {python: /script.py, optimizer: own, loop: own, loss: loss, tensors: {w: [2]}}
-        training: {steps: 3}
-        servers: {count: 1}
-        workers: {count: 1}
-        """, file: "script.yaml"
-    ).model
-    let exits = try end(Array(servers.dropLast() + workers.dropLast()), .completed, in: topology)
-    try NodeRecord(of: .worker(3), in: topology, directory: directory)
-      .note(.estimated(step: 0, loss: 1, contributors: [.server(0)]))
-    for unreachable in [[], [NodeID.server(4), .worker(3)]] as [Set<NodeID>] {
-      var watch = RunWatch(of: topology, in: directory)
-      for time in [0, 51_000] {
-        _ = watch.note(exits, at: 3, finished: [.server(4)], unreachable: unreachable, now: later(time))
-      }
-      #expect(watch.result?.lost == (unreachable.isEmpty ? nil : unreachable))
+  /// Workers that are paused after their last update delay only the end of the service.
+  @Test func theResultComesBeforeLateNodesAreServed() throws {
+    let topology = try topology()
+    var watch = RunWatch(of: topology, in: directory)
+    _ = try end(servers + workers.prefix(2), .completed, in: topology)
+    _ = watch.note([:], at: 3, now: start)
+    #expect(watch.stage == .training)
+    _ = watch.note([:], at: 3, now: later(3_000))
+    #expect(watch.stage == .serving(late: [.worker(2), .worker(3)]))
+    let early = try directory.summarize(topology, late: [.worker(2), .worker(3)])
+    #expect(early.outcome == .completed)
+    #expect(early.lost == [])
+    _ = try end([.worker(2), .worker(3)], .completed, in: topology)
+    _ = watch.note([:], at: 3, now: later(4_000))
+    #expect(watch.stage == .over)
+  }
+
+  @Test(arguments: [NodeExit.ended(.signalled(9)), .returning(.signalled(9))])
+  func aProcessThatHasExitedIsNotWaitedFor(exit: NodeExit) throws {
+    let topology = try topology()
+    var watch = RunWatch(of: topology, in: directory)
+    var exits = try end(servers.prefix(3) + workers, .completed, in: topology)
+    exits[.server(3)] = exit
+    exits[.server(4)] = exit
+    _ = watch.note(exits, at: 3, now: start)
+    #expect(try result(of: watch, in: topology)?.outcome == .completed)
+  }
+
+  /// A slow worker that still computes an earlier step is only late.
+  @Test(arguments: [1, 3]) func theResultWaitsForTheLastEvaluation(step: Int) throws {
+    let topology = try topology()
+    var watch = RunWatch(of: topology, in: directory)
+    let exits = try end(servers + workers.dropLast(), .completed, in: topology)
+    for time in [0, 60_000] {
+      try beat(.worker(3), at: time, step: step)
+      #expect(watch.note(exits, at: 3, now: later(time)).isEmpty)
     }
+    #expect(watch.stage == (step == 3 ? .training : .serving(late: [.worker(3)])))
+    // Its heartbeats have stopped.
+    _ = watch.note(exits, at: 3, now: later(63_000))
+    #expect(watch.stage == .serving(late: [.worker(3)]))
+    _ = watch.note(exits, at: 3, now: later(60_000 + longWait))
+    #expect(try result(of: watch, in: topology)?.lost == ["worker-3"])
   }
 
   @Test func aSiteWaitsForItsWorkerAsLongAsThatIsBusy() throws {
@@ -173,9 +209,9 @@ import Testing
       _ = watch.note(exits, at: 3, now: later(time))
     }
     _ = watch.note(exits, at: 3, now: later(hour + 1_000))
-    #expect(watch.result == nil)
+    #expect(watch.stage != .over)
     _ = watch.note(exits, at: 3, now: later(hour + longWait))
-    #expect(watch.result?.lost == [.worker(0)])
+    #expect(try result(of: watch, in: topology)?.lost == ["worker-0"])
   }
 
   @Test func silentNodesAreLostInTheEnd() throws {
@@ -184,14 +220,13 @@ import Testing
     let exits = try end(Array(servers.dropLast() + workers.dropLast()), .completed, in: topology)
     #expect(watch.note(exits, at: 3, now: start).isEmpty)
     #expect(watch.note(exits, at: 3, now: later(10_000)).isEmpty)
-    #expect(watch.result == nil)
+    #expect(watch.stage != .over)
     #expect(
       watch.note(exits, at: 3, now: later(longWait)) == [
         "server-4 counts as lost: others completed the run 10 s ago",
         "worker-3 counts as lost: others completed the run 10 s ago",
       ])
-    #expect(watch.result?.outcome == .completed)
-    #expect(watch.result?.lost == [.server(4), .worker(3)])
+    #expect(try result(of: watch, in: topology)?.outcome == .completed)
     // The exit is recorded, and overrides the outcome that the nodes report.
     _ = try end([.server(4), .worker(3)], .interrupted, in: topology)
     watch.writeExits()
@@ -217,26 +252,10 @@ import Testing
     for server in servers.dropLast() { exits[server] = .ended(.exited(0)) }
     #expect(watch.note(exits, at: 3, now: start).isEmpty)
     #expect(watch.note(exits, at: 3, now: later(240_000)).isEmpty)
-    #expect(watch.result == nil)
+    #expect(watch.stage != .over)
     #expect(
       watch.note(exits, at: 3, now: later(251_000)) == ["server-4 counts as lost: others completed the run 250 s ago"]
     )
-  }
-
-  /// Evaluating a large model takes longer than a step.
-  @Test func completingTheLastStepExtendsTheTimeout() throws {
-    let topology = try topology()
-    var watch = RunWatch(of: topology, in: directory)
-    let exits = try end(Array(servers.prefix(2) + workers), .completed, in: topology)
-    let finished: Set<NodeID> = [.server(2), .server(3)]
-    #expect(watch.note(exits, at: 3, finished: finished, now: start).isEmpty)
-    let messages = watch.note(exits, at: 3, finished: finished, now: later(longWait))
-    #expect(messages == ["server-4 counts as lost: others completed the run 10 s ago"])
-    #expect(watch.result == nil)
-    // After a restart it would find no other node.
-    _ = watch.note(exits.merging([.server(2): .returning(.signalled(9))]) { $1 }, at: 3, finished: finished)
-    _ = watch.note(exits, at: 3, finished: finished, now: later(longWait))
-    #expect(watch.result?.outcome == .failed)
   }
 
   /// The exit of a node may arrive after a large checkpoint.
@@ -247,7 +266,7 @@ import Testing
     #expect(watch.note(exits, at: 3, now: start).isEmpty)
     let messages = watch.note(exits, at: 3, transferring: [.server(3), .server(4)], now: later(longWait))
     #expect(messages == ["worker-3 counts as lost: others completed the run 10 s ago"])
-    #expect(watch.result == nil)
+    #expect(watch.stage != .over)
   }
 
   /// The run has taken a day. server-3 needs an hour more, and server-4 may only pretend to be busy.
@@ -257,17 +276,18 @@ import Testing
     var watch = RunWatch(of: topology, in: directory)
     var exits = try end(Array(servers.prefix(3) + workers), .completed, in: topology)
     let busy = Set(servers.suffix(2))
-    func result(after milliseconds: Int) -> RunResult? {
+    func isOver(after milliseconds: Int) throws -> Bool {
       let now = later(86_400_000 + milliseconds)
-      _ = watch.note(exits, at: 3, finished: hasFinished ? busy : [], transferring: busy, now: now)
-      return watch.result
+      for node in busy where hasFinished { try beat(node, at: milliseconds) }
+      _ = watch.note(exits, at: 3, transferring: busy, now: now)
+      return watch.stage == .over
     }
-    #expect(result(after: 0) == nil)
-    #expect(result(after: 3_600_000) == nil)
+    #expect(try !isOver(after: 0))
+    #expect(try !isOver(after: 3_600_000))
     exits.merge(try end([.server(3)], .completed, in: topology)) { $1 }
-    #expect(result(after: 3_600_000) == nil)
-    #expect(result(after: 3_600_000 + rest) == nil)
-    #expect(result(after: 3_601_000 + rest)?.lost == [.server(4)])
+    #expect(try !isOver(after: 3_600_000))
+    #expect(try !isOver(after: 3_600_000 + rest))
+    #expect(try isOver(after: 3_601_000 + rest))
     // It was honest, and its exit arrives with the files that are fetched at the end.
     for (node, nodeExit) in try end([.server(4)], .completed, in: topology) { directory.write(nodeExit, of: node) }
     watch.writeExits()
@@ -284,15 +304,16 @@ import Testing
     #expect(watch.note(isRestarted ? [:] : exits, at: 1) == (isRestarted ? ["server-4 was restarted"] : []))
   }
 
-  @Test func moreSilentNodesAreAFailure() throws {
+  @Test func tooFewServersWithTheFinalModelAreAFailure() throws {
     let topology = try topology()
     var watch = RunWatch(of: topology, in: directory)
-    let exits = try end(Array(servers.prefix(3) + workers), .completed, in: topology)
+    let exits = try end(Array(servers.prefix(2) + workers), .completed, in: topology)
     _ = watch.note(exits, at: 3, now: start)
     _ = watch.note(exits, at: 3, now: later(longWait))
-    #expect(watch.result?.outcome == .failed)
+    #expect(try result(of: watch, in: topology)?.outcome == .failed)
     #expect(
-      watch.result?.reasons.first?.hasPrefix("lost server-3, server-4: a step needs 4 of 5 servers") == true
+      try result(of: watch, in: topology)?.reasons.first?.hasPrefix(
+        "lost server-2, server-3, server-4: a step needs 4 of 5 servers") == true
     )
   }
 }

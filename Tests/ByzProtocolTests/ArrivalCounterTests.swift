@@ -30,7 +30,7 @@ import Testing
     }
     let found = try #require(arrivals.counts)
     let counts = (0..<4).compactMap { found[.worker($0)] }
-    #expect(counts.allSatisfy { $0.steps == 10 && $0.isPossible(in: 10) && $0.allowedMicroseconds == 90_000 })
+    #expect(counts.allSatisfy { $0.steps == 10 && $0.isPossible(in: 10) })
     #expect(counts.map(\.early) == [10, 10, 0, 0])
     #expect(counts.map(\.grace) == [0, 0, 10, 0])
     #expect(counts.map(\.late) == [0, 0, 0, 9])
@@ -138,7 +138,7 @@ import Testing
       }
     }
     #expect(received.count == 4)
-    #expect(received.values.allSatisfy { $0.map(\.steps) == Array(stride(from: 10, through: 100, by: 10)) })
+    #expect(received.values.allSatisfy { $0.map(\.steps) == [3] + stride(from: 10, through: 100, by: 10) })
     #expect(received[.worker(0)]?.last?.early == 100)
     #expect(received[.worker(3)]?.last?.inTime == 0)
   }

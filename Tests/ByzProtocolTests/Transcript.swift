@@ -176,6 +176,7 @@ extension Transcript {
       deltaMilliseconds: Int(settings["delta"] ?? "0") ?? 0,
       retainedSteps: Int(settings["retained"] ?? "3") ?? 3,
       checkpointEvery: Int(settings["every"] ?? "0") ?? 0)
+    protocolSettings.graceShare = 0.25
     protocolSettings.memoryCheckEvery = Int(settings["compare"] ?? "") ?? 100
     return ProtocolConfiguration(
       quorums: Quorums(
@@ -286,7 +287,6 @@ extension Transcript {
     case .schedule(let timer, let milliseconds): "schedule \(describe(timer)) after \(milliseconds) ms"
     case .report(.updated(let step, let parameters, let contributors, let selected, _)):
       "reached \(step) with \(parameters), averaged \(list(selected)) of \(list(contributors))"
-    case .report(.adapted(let step, let share)): "work \(share) from \(step)"
     case .notify(.finalModel(let model, let contributors)): "final model \(model) from \(list(contributors))"
     case .notify(let notice): "notify \(notice)"
     case .report(.resumed(let step, let parameters)): "resumed \(step) with \(parameters)"
@@ -337,7 +337,6 @@ extension Transcript {
     case .counts(let counts): "counts \(describe(counts))"
     case .ping(let step): "ping \(step)"
     case .pong(let step): "pong \(step)"
-    case .arrival(let arrival): "arrival \(arrival.timing)"
     case .left(let step): "left \(step)"
     case .done: "done"
     }

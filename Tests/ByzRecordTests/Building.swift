@@ -8,10 +8,9 @@ func build(
   _ topology: Topology, in directory: RunDirectory, launchedAt: Double, lost: Set<NodeID> = []
 ) -> RunSummary {
   let parts = topology.quorums.nodeIDs.map { ($0, NodeOutcome(lost.contains($0) ? .lost(nil) : .completed)) }
-  return SummaryBuilder(
-    topology: topology, directory: directory, launchedAt: launchedAt,
-    result: RunResult(Dictionary(uniqueKeysWithValues: parts), in: topology)
-  ).build()
+  let finalModel = topology.tolerance(of: lost).mayCrash ? FinalModel.complete : .missing
+  let result = RunResult(Dictionary(uniqueKeysWithValues: parts), finalModel: finalModel, in: topology)
+  return SummaryBuilder(topology: topology, directory: directory, launchedAt: launchedAt, result: result).build()
 }
 
 /// A run of three steps, of which one server and one worker may be lost.

@@ -44,6 +44,19 @@ import Testing
       signatures: Dictionary(uniqueKeysWithValues: signatures.map { ($0.statement.author, $0.signature) }))
   }
 
+  /// The certificate decides, whatever has become of the nodes.
+  @Test func theFinalModelIsCompleteWithItsCertificate() throws {
+    let directory = run["own"]
+    let completed = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed)) })
+    for signed in genuine.prefix(3) + [signature(by: 4, of: hostile), signature(by: 3, of: honest, generation: 1)] {
+      try directory.add(signed, toSignaturesOf: .server(0), in: topology)
+    }
+    #expect(directory.finalModel(given: [:], in: topology) == .missing)
+    #expect(directory.finalModel(given: completed, in: topology) == .uncertified)
+    try directory.add(genuine[3], toSignaturesOf: .worker(1), in: topology)
+    #expect(directory.finalModel(given: [:], in: topology) == .complete)
+  }
+
   private var genuine: [SignedStatement] { (0..<4).map { signature(by: $0, of: honest) } }
 
   private func check(_ model: Vector, _ certificate: Certificate?, writtenBy writer: Topology? = nil) throws

@@ -88,7 +88,6 @@ import Testing
     let record = try NodeRecord(of: .worker(0), in: topology, directory: directory)
     // Every 128th step is kept here, and every eighth gather.
     for step in 300_000..<303_001 {
-      record.note(.adapted(step: step, share: 1))
       record.note(.nonFinite(step: step))
       record.note(.counted(step: step, [:]))
       record.note(
@@ -99,10 +98,10 @@ import Testing
     }
     _ = try record.finish(.interrupted, reason: nil, traffic: TrafficCounters())
     let text = try String(contentsOfFile: directory.metrics(of: .worker(0)), encoding: .utf8)
-    let counts = ["adapted", "nonfinite", "counted", "sent", "loss", "distances"].map {
+    let counts = ["nonfinite", "counted", "sent", "loss", "distances"].map {
       text.ranges(of: "\"\($0)\"").count
     }
-    #expect(counts == [3, 3, 3, 25, 62, 38])
+    #expect(counts == [3, 3, 25, 62, 38])
     #expect(steps(.evaluated, in: directory.validation(of: .worker(0))).count == 25)
     #expect(directory.lastValidation(of: .worker(0), in: topology)?.step == 303_001)
     #expect(

@@ -12,6 +12,7 @@ import Testing
     let nodeOutcomes: [NodeID: NodeOutcome.State]
     var faults = "{}"
     var violations: [String] = []
+    var finalModel = FinalModel.missing
     let outcome: Outcome
     var reasons: [String] = []
     var lost: Set<NodeID> = []
@@ -22,13 +23,14 @@ import Testing
   private static let servers = "a step needs 4 of 5 servers"
 
   static let cases = [
-    Case(testDescription: "all completed", nodeOutcomes: [:], outcome: .completed),
+    Case(testDescription: "all completed", nodeOutcomes: [:], finalModel: .complete, outcome: .completed),
     Case(
-      testDescription: "one worker left", nodeOutcomes: [.worker(1): .left("left at step 2")], outcome: .completed,
+      testDescription: "one worker left", nodeOutcomes: [.worker(1): .left("left at step 2")], finalModel: .complete,
+      outcome: .completed,
       reasons: ["worker-1: left at step 2"]),
     Case(
       testDescription: "one server says that workers left", nodeOutcomes: [.server(1): .stopped("x")],
-      outcome: .completed, lost: [.server(1)]),
+      finalModel: .complete, outcome: .completed, lost: [.server(1)]),
     Case(
       testDescription: "too many workers left",
       nodeOutcomes: [
@@ -43,12 +45,14 @@ import Testing
     Case(
       testDescription: "as many lost as are declared",
       nodeOutcomes: [.server(2): .lost(nil), .worker(0): .lost("no data")],
-      outcome: .completed, lost: [.server(2), .worker(0)]),
+      finalModel: .complete, outcome: .completed, lost: [.server(2), .worker(0)]),
     Case(
-      testDescription: "one says that it diverged", nodeOutcomes: [.server(1): .diverged("x")], outcome: .completed,
+      testDescription: "one says that it diverged", nodeOutcomes: [.server(1): .diverged("x")], finalModel: .complete,
+      outcome: .completed,
       lost: [.server(1)]),
     Case(
-      testDescription: "one was interrupted", nodeOutcomes: [.worker(1): .interrupted("x")], outcome: .completed,
+      testDescription: "one was interrupted", nodeOutcomes: [.worker(1): .interrupted("x")], finalModel: .complete,
+      outcome: .completed,
       lost: [.worker(1)]),
     Case(
       testDescription: "more lost than declared",
@@ -89,15 +93,23 @@ import Testing
     Case(
       testDescription: "the launcher does not wait for faulty nodes",
       nodeOutcomes: [.server(4): .running, .worker(3): .interrupted("x")],
-      faults: "{server-4: zero, worker-3: zero}", outcome: .completed),
+      faults: "{server-4: zero, worker-3: zero}", finalModel: .complete, outcome: .completed),
     Case(
       testDescription: "what must never happen", nodeOutcomes: [.worker(0): .interrupted(nil)], violations: ["it did"],
       outcome: .failed, reasons: ["it did"], isEarly: true),
     Case(
-      testDescription: "only faulty nodes completed", nodeOutcomes: [:],
-      faults:
-        "{\(((0..<5).map { "server-\($0): zero" } + (0..<4).map { "worker-\($0): zero" }).joined(separator: ", "))}",
-      outcome: .failed, reasons: ["no honest node reached the end"]),
+      testDescription: "nothing that happens after the certificate counts",
+      nodeOutcomes: [
+        .server(0): .lost(nil), .server(1): .lost(nil), .worker(0): .interrupted("x"), .worker(1): .interrupted("x"),
+      ], finalModel: .complete, outcome: .completed, lost: [.server(0), .server(1), .worker(0), .worker(1)]),
+    Case(
+      testDescription: "no certificate", nodeOutcomes: [.server(0): .lost(nil), .server(1): .lost(nil)],
+      finalModel: .uncertified, outcome: .uncertified,
+      reasons: ["too few servers have signed the final model for a certificate; byzsgd export writes it without one"],
+      lost: [.server(0), .server(1)]),
+    Case(
+      testDescription: "nodes say that they completed, and have no model", nodeOutcomes: [:], outcome: .failed,
+      reasons: ["too few servers have the final model"]),
   ]
 
   private static func topology(faults: String) throws -> Topology {
@@ -115,13 +127,13 @@ import Testing
     var nodeOutcomes = Dictionary(
       uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed, restarts: 2)) })
     for (id, state) in example.nodeOutcomes { nodeOutcomes[id] = NodeOutcome(state) }
-    let result = RunResult(nodeOutcomes, violations: example.violations, in: topology)
+    let result = RunResult(nodeOutcomes, finalModel: example.finalModel, violations: example.violations, in: topology)
     #expect(result.outcome == example.outcome)
     #expect(result.reasons == example.reasons)
     #expect(result.lost == example.lost)
     #expect(result.nodeOutcomes == nodeOutcomes)
     guard example.violations.isEmpty else { return }
-    #expect(RunResult.early(nodeOutcomes, in: topology) == result)
+    #expect(result.isFinal(in: topology))
     // While one more honest node runs, certain results stay, and others wait for it.
     guard
       let other = topology.quorums.nodeIDs.first(where: {
@@ -131,7 +143,8 @@ import Testing
       return
     }
     nodeOutcomes[other] = NodeOutcome(.running)
-    #expect(RunResult.early(nodeOutcomes, in: topology)?.outcome == (example.isEarly ? example.outcome : nil))
+    let early = RunResult(nodeOutcomes, finalModel: example.finalModel, in: topology)
+    #expect(early.isFinal(in: topology) == example.isEarly)
   }
 
   /// Without the attack, the run would not test the rule.
@@ -141,15 +154,15 @@ import Testing
     let isOwn = faults.contains("python")
     var nodeOutcomes = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.running)) })
     nodeOutcomes[.worker(3)] = NodeOutcome(.lost("own.py: line 2"), hasFailed: true)
-    #expect(RunResult.early(nodeOutcomes, in: topology)?.outcome == (isOwn ? .failed : nil))
+    #expect(RunResult(nodeOutcomes, in: topology).isFinal(in: topology) == isOwn)
     for id in topology.quorums.nodeIDs where id != .worker(3) { nodeOutcomes[id] = NodeOutcome(.completed) }
-    let result = RunResult(nodeOutcomes, in: topology)
+    let result = RunResult(nodeOutcomes, finalModel: .complete, in: topology)
     #expect(result.outcome == (isOwn ? .failed : .completed))
     #expect(result.reasons == (isOwn ? ["worker-3: own.py: line 2"] : []))
     #expect(result.lost == [.worker(3)])
     // A killed process is a lost node.
     nodeOutcomes[.worker(3)] = NodeOutcome(.lost("it was ended by signal 9"))
-    #expect(RunResult(nodeOutcomes, in: topology).outcome == .completed)
+    #expect(RunResult(nodeOutcomes, finalModel: .complete, in: topology).outcome == .completed)
   }
 
   /// A Byzantine server cannot make a run fail by this claim.
@@ -157,7 +170,7 @@ import Testing
     let topology = try Self.topology(faults: "{}")
     var nodeOutcomes = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed)) })
     for index in 0..<servers { nodeOutcomes[.server(index)]?.isUnmoved = true }
-    let result = RunResult(nodeOutcomes, in: topology)
+    let result = RunResult(nodeOutcomes, finalModel: .complete, in: topology)
     #expect(result.outcome == outcome)
     #expect(result.lost.isEmpty)
     #expect(result.reasons.contains { $0.hasPrefix("the model never moved") } == (outcome == .failed))

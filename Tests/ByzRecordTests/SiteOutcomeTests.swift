@@ -4,18 +4,22 @@ import Testing
 
 /// How a run ends for a site with one server and one worker.
 @Suite struct SiteOutcomeTests {
-  private func outcome(server: NodeOutcome.State, worker: NodeOutcome.State) -> Outcome? {
-    RunResult.early(ofSite: [.server(3): NodeOutcome(server), .worker(2): NodeOutcome(worker)])?.outcome
+  private func outcome(server: NodeOutcome.State, worker: NodeOutcome.State, _ model: FinalModel = .missing) -> Outcome?
+  {
+    let nodes: [NodeID: NodeOutcome] = [.server(3): NodeOutcome(server), .worker(2): NodeOutcome(worker)]
+    return RunResult.isFinal(ofSite: nodes) ? RunResult(ofSite: nodes, finalModel: model).outcome : nil
   }
 
-  @Test func theWorkerDecides() {
-    #expect(outcome(server: .lost(nil), worker: .completed) == .completed)
-    #expect(outcome(server: .completed, worker: .lost(nil)) == .failed)
-    #expect(outcome(server: .completed, worker: .interrupted(nil)) == .interrupted)
+  @Test func theFinalModelDecides() {
+    #expect(outcome(server: .lost(nil), worker: .completed, .complete) == .completed)
+    #expect(outcome(server: .completed, worker: .lost(nil), .complete) == .completed)
+    #expect(outcome(server: .completed, worker: .interrupted(nil), .complete) == .completed)
+    #expect(outcome(server: .completed, worker: .completed, .uncertified) == .uncertified)
   }
 
-  @Test func theServerDecidesAfterTheWorkerHasLeft() {
-    #expect(outcome(server: .completed, worker: .left(nil)) == .completed)
+  @Test func withoutItTheNodesSayWhy() {
+    #expect(outcome(server: .lost(nil), worker: .lost(nil)) == .failed)
+    #expect(outcome(server: .lost(nil), worker: .interrupted(nil)) == .interrupted)
     #expect(outcome(server: .stopped(nil), worker: .left(nil)) == .stopped)
   }
 

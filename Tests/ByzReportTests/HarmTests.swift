@@ -39,7 +39,7 @@ import Testing
     }
     _ = try record.finish(.completed, reason: nil, traffic: TrafficCounters())
     let outcomes = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed)) })
-    let result = RunResult(outcomes, in: topology)
+    let result = RunResult(outcomes, finalModel: .complete, in: topology)
     let summary = SummaryBuilder(topology: topology, directory: directory, launchedAt: 0, result: result).build()
     try JSON.write(summary, to: directory.summary)
     return (summary, ReportPage([try fixture.history()]).page)

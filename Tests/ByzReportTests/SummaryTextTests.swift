@@ -29,7 +29,7 @@ import Testing
       events.append(.evaluated(step: 20, accuracy: 0.9, loss: 0.1))
       try fixture.write(events, of: .server(0))
       let outcomes = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed)) })
-      let result = RunResult(outcomes, in: topology)
+      let result = RunResult(outcomes, finalModel: .complete, in: topology)
       summary = SummaryBuilder(topology: topology, directory: fixture.directory, launchedAt: 0, result: result).build()
       for index in all.indices { summary.workers[index].step = 20 }
     }

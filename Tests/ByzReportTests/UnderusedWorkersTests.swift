@@ -27,10 +27,11 @@ import Testing
         guard step % 10 == 0 else { continue }
         let counts = workers.map { worker in
           var counts = MomentumCounts()
+          counts.steps = step
           // One server reports false times.
-          let seconds = server.index == 4 ? 7 : worker.index == 3 ? 0.24 : 0.1 + 0.001 * Double(worker.index)
+          let seconds = server.index == 4 ? 70 : worker.index == 3 ? 2.4 : 1.3 + 0.001 * Double(worker.index)
           counts.neededMicroseconds = Int((seconds * 1e6).rounded())
-          counts.allowedMicroseconds = 130_000
+          counts.medianNeededMicroseconds = 1_300_000
           return (worker, counts)
         }
         events.append(.counted(step: step, Dictionary(uniqueKeysWithValues: counts)))
@@ -45,14 +46,15 @@ import Testing
     let parts = Dictionary(uniqueKeysWithValues: fixture.topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed)) })
     let summary = SummaryBuilder(
       topology: fixture.topology, directory: fixture.directory, launchedAt: 0,
-      result: RunResult(parts, in: fixture.topology)
+      result: RunResult(parts, finalModel: .complete, in: fixture.topology)
     ).build()
     try JSON.write(summary, to: fixture.directory.summary)
     return summary
   }
 
   private let slow =
-    "worker-3 arrived in time in 1 % of the steps; it needs 240 ms for a step, and servers wait for 130 ms"
+    "worker-3 arrived in time in 1 % of the steps: it needs 2.4 s for a step, and the median worker 1.3 s; "
+    + "work: 0.54 for it would fit"
   private let other = "worker-5 counted little: used in 0.5 % (the median worker: used in 100 %)"
 
   @Test func theSummaryHasOneWarningForEach() throws {
@@ -78,8 +80,8 @@ import Testing
     #expect(summary.findings.map(\.node) == [.worker(3), .worker(5)])
   }
 
-  @Test func shortRunsHaveNoFindings() throws {
-    #expect(try summary(in: fixture(steps: 10)).findings == [])
+  @Test func aShortRunNamesItsLateWorker() throws {
+    #expect(try summary(in: fixture(steps: 10)).findings.map(\.node) == [.worker(3)])
   }
 
   /// The finding about worker-5, if `change` has set what the summaries say about it.

@@ -9,7 +9,7 @@ import Testing
 @Suite struct NoiseTests {
   /// Without attackers, a server that receives all gradients computes the exact value.
   @Test func aServerWithAllHonestMomentumsEstimatesExactly() throws {
-    let topology = quadratic(servers: (1, 0), workers: (6, 0), steps: 40)
+    let topology = quadratic(servers: (1, 0), workers: (6, 0), steps: 400)
     var noise = HonestNoise(in: topology)
     var known: [Int: [Double]] = [:]
     for occurrence in watch(topology).occurrences {
@@ -21,7 +21,7 @@ import Testing
       #expect(values.count == 2 && values.allSatisfy { abs($0 / estimate - 1) < 1e-4 }, "\(values), \(estimate)")
       known[step] = values
     }
-    #expect(known.keys.sorted() == [8, 16, 24, 32, 40])
+    #expect(known.keys.sorted() == Array(stride(from: 8, through: 400, by: 8)))
   }
 
   @Test func momentumsOfAttackersDoNotCount() throws {

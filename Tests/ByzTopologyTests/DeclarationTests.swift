@@ -38,7 +38,9 @@ import Testing
     if case .object(let members)? = schema["properties"] {
       return "{\(members[0].name): \(try otherValue(members[0].value))}"
     }
-    if case .integer(let defaultValue)? = schema["default"] { return "\(defaultValue + 1)" }
+    if case .integer(let defaultValue)? = schema["default"] {
+      return "\(defaultValue > 1 ? defaultValue - 1 : defaultValue + 1)"
+    }
     try #require(schema["minimum"] != nil || schema["exclusiveMinimum"] != nil, "\(schema)")
     return "\(schema["type"] ?? .null)".contains("integer") ? "30" : "0.375"
   }

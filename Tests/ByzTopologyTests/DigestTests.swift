@@ -70,7 +70,7 @@ import Testing
     let topology = try Examples.read(Examples.documented, set: ["training.cooldown_steps=0"])
     #expect(
       topology.digestInput == """
-        byzsgd topology 3
+        byzsgd topology 4
         run id ''
         seed 1
         model mlp 79510
@@ -96,11 +96,11 @@ import Testing
         retained steps 3
         memory check every 100
         delta ms 500
-        checkpoint every 100
+        checkpoint every 10
         checkpoint keep best 3
 
         """)
     let hexadecimal = topology.digest.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    #expect(hexadecimal == "bc92479cdb8a96c70133dfbd3c4e99ff27ce310bb57f015589fa2cc190bd3273")
+    #expect(hexadecimal == "918bff8359688d98f1b082fc60e15958ac3b15821fd76df8dd056892602b29df")
   }
 }

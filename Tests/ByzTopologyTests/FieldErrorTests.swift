@@ -194,7 +194,7 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(
       18, "quorum: {grace: 5}",
       """
-      quorum.grace: unknown key; known keys: servers, workers, grace_ms, grace_share, adapt_above_ms, start_grace_ms, \
+      quorum.grace: unknown key; known keys: servers, workers, grace_ms, grace_share, start_grace_ms, \
       delta_ms, retry_ms, linger_ms, retained_steps, memory_check_every
       """
     ),

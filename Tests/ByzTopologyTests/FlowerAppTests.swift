@@ -56,7 +56,7 @@ import Testing
   }
 
   @Test func everyRoundIsRecordedUnlessTheTopologySaysOtherwise() throws {
-    let topology = try read("training.gather_every=4")
+    let topology = try read("training.gather_every=4").with { $0.setSteps(20) }
     #expect(topology.training.evaluateEvery == 1)
     #expect(topology.settings.checkpointEvery == 1)
     #expect(topology.training.gatherEvery == 4)

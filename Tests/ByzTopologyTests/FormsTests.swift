@@ -23,7 +23,7 @@ import Testing
     #expect(topology.rule.name == "mda")
     #expect(topology.training.evaluateEvery == 50)
     #expect(topology.quorums == Quorums(servers: (5, 1), workers: (7, 2)))
-    #expect(topology.settings == ProtocolSettings(kind: .agreed, retainedSteps: 3))
+    #expect(topology.settings == ProtocolSettings(kind: .agreed, checkpointEvery: 10))
     #expect(topology.nodes.count == 12)
     #expect(topology.nodes.values.allSatisfy { $0 == NodePlacement() })
     #expect(
@@ -35,7 +35,8 @@ import Testing
   }
 
   @Test func defaults() throws {
-    let topology = try Examples.read(Examples.smallest, set: ["training.cooldown_steps=0"])
+    let topology = try Examples.read(
+      Examples.smallest, set: ["training.cooldown_steps=0", "training.evaluate_every=50"])
     #expect(topology.name == "mnist", "the name of the file")
     #expect(topology.seed == 1)
     #expect(
@@ -47,7 +48,7 @@ import Testing
     #expect(topology.aggregation.description == "guarded-mda")
     #expect(topology.training.evaluateEvery == 50)
     #expect(topology.quorums == Quorums(servers: (1, 0), workers: (3, 0)))
-    #expect(topology.settings == ProtocolSettings(kind: .agreed))
+    #expect(topology.settings == ProtocolSettings(kind: .agreed, checkpointEvery: 10))
     #expect(topology.faults == [:])
   }
 
@@ -73,7 +74,7 @@ import Testing
     let read = try Examples.read(Examples.analytic)
     let made = Topology(
       name: "mnist", seed: 1, model: AnalyticProblem.quadratic(dimension: 10, noise: 1), training: read.training,
-      quorums: Quorums(servers: (1, 0), workers: (3, 0)), settings: ProtocolSettings(kind: .agreed),
+      quorums: Quorums(servers: (1, 0), workers: (3, 0)), settings: read.settings,
       rule: GuardedMinimumDiameterAveraging())
     #expect(made == read && made.nodes.count == 4)
     #expect(try Examples.read(made.yaml) == made)

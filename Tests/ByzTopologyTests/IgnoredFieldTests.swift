@@ -17,7 +17,7 @@ import Testing
       (Examples.documented, [synchronous, "quorum.memory_check_every=7"], "quorum.memory_check_every has"),
       (Examples.documented, [synchronous, "quorum.retained_steps=4"], "quorum.retained_steps has"),
       (Examples.smallest, ["training.gather_every=5"], "training.gather_every has"),
-      (own, ["training.learning_rate=0.1"], "training.learning_rate has"),
+      (own, ["training.warmup_steps=3"], "training.warmup_steps has"),
       (
         own, ["training.cooldown_steps=5", "training.weight_decay=0.1", "training.gradient_clip=2"],
         "training.cooldown_steps, training.gradient_clip and training.weight_decay have"

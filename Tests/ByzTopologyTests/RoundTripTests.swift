@@ -91,7 +91,8 @@ import Testing
       servers: {count: 5, byzantine: 1}
       workers: {count: 7, byzantine: 2}
       quorum:
-        grace_ms: 600000
+        grace_ms: 2592000000
+        grace_share: 4.0
         start_grace_ms: 10000
         delta_ms: 500
         retry_ms: 250

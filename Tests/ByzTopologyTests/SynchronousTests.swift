@@ -29,7 +29,7 @@ import Testing
   /// All else is read as in any other run.
   @Test func onlyTheModeDiffers() throws {
     let synchronous = try Examples.read(Self.documented)
-    let usual = try Examples.read(Examples.documented)
+    let usual = try Examples.read(Examples.documented, set: ["quorum.grace_share=0.25"])
     #expect(synchronous == usual.with { $0.settings.kind = .synchronous })
     let configuration = synchronous.protocolConfiguration
     #expect(configuration.isSynchronous)

@@ -54,6 +54,8 @@ import Testing
     let topology = try Examples.read(
       "{model: {analytic: quadratic}, servers: {count: 2}, workers: {count: 4, byzantine: 1}, quorum: {grace_share: 1}}"
     )
-    #expect(TopologyReport(topology, file: "t.yaml").text.contains("can cost 50 % of the steps per second"))
+    #expect(
+      TopologyReport(topology, file: "t.yaml").text.contains(
+        "until the step has taken 2 times as long as its quorum needed"))
   }
 }

@@ -59,7 +59,10 @@ import Testing
   @Test func theJobIsTheDocumentedOne() throws {
     let topology = try read(TopologyTemplate(hosts: ["127.0.0.1"], servers: 5, workers: 7))
     let documented = try Examples.read(
-      Examples.documented, set: ["faults={}", "training.gather_every=null", "training.aggregation=guarded-mda"])
+      Examples.documented,
+      set: [
+        "faults={}", "training.gather_every=null", "training.evaluate_every=null", "training.aggregation=guarded-mda",
+      ])
     #expect(topology.digest == documented.digest && topology.settings == documented.settings)
     #expect(
       (topology.model as? NeuralNetwork)?.dataPath == "/f/Datasets/mnist" && topology.training == documented.training)

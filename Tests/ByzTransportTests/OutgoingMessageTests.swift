@@ -57,7 +57,7 @@ import Testing
     let others = [
       Message.done, .ping(step: 0), .pong(step: 0), .left(step: 0), .hash(.model, step: 0, hash),
       .hash(.gatherModel, step: 0, hash), .counts(MomentumCounts()), .resumption(ResumeVote(saved: [])),
-      .arrival(Arrival(.late, quorumMicroseconds: 1)), .generation(GenerationVote(GenerationRecord())),
+      .generation(GenerationVote(GenerationRecord())),
     ]
     let slots = (proofs + topics + vectors + forwarded + others).map { $0.slot(retaining: 3) }
     #expect(Set(slots).count == slots.count)

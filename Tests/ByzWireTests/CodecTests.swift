@@ -30,7 +30,6 @@ import Testing
     (.request(.model, step: 0x0102_0304), .worker(0), 17, 1, 0, [4, 3, 2, 1, 0, 0, 0, 0], 0),
     (.done, .worker(3), 32, 1, 3, [0, 0, 0, 0, 0, 0, 0, 0], 0),
     (.counts(MomentumCounts()), .server(4), 35, 0, 4, [0, 0, 0, 0, 0, 0, 0, 0], 0),
-    (.arrival(Arrival(.late, quorumMicroseconds: 5)), .server(4), 37, 0, 4, [0, 0, 0, 0, 0, 0, 0, 0], 22),
   ]
 
   @Test(arguments: layouts)
@@ -38,7 +37,7 @@ import Testing
     message: Message, sender: NodeID, kind: UInt8, role: UInt8, index: UInt8, step: [UInt8], elements: UInt8
   ) {
     let magic: [UInt8] = [0x42, 0x59, 0x5A, 0x53]
-    var expected = magic + [9, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
+    var expected = magic + [10, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
     expected += step
     expected += [elements, 0, 0, 0, 0, 0, 0, 0]
     expected += digest
@@ -69,12 +68,12 @@ import Testing
   }
 
   @Test func refusalLayout() {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 9, 0, 64, 0, 3, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 10, 0, 64, 0, 3, 0, 0, 0]
     #expect(codec(.server(3)).refusalHeader == start + [UInt8](repeating: 0, count: 20) + digest)
   }
 
   @Test func helloLayout() throws {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 9, 0, 33, 1, 2, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 10, 0, 33, 1, 2, 0, 0, 0]
     #expect(codec(.worker(2)).hello == start + [UInt8](repeating: 0, count: 20) + digest)
     #expect(try decode([codec(.worker(2)).hello]) == .hello(claimed: .worker(2)))
   }
@@ -139,7 +138,7 @@ import Testing
     #expect([1, 16, 17, 79_510].map { WireFormat.maxFrameBytes(dimension: $0) } == [392, 392, 392, 318_040])
     #expect(WireFormat.headerLength == 64)
     #expect(WireFormat.digestLength == 32)
-    #expect(WireFormat.version == 9)
+    #expect(WireFormat.version == 10)
   }
 
   @Test(arguments: 0..<7) func noPeerCanClaimAnIDInAGap(index: Int) {

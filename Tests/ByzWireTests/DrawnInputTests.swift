@@ -97,7 +97,7 @@ import Testing
       return steps.allSatisfy((0..<100).contains) && max(vote.saved.count, vote.ready.count) <= ResumeVote.maxSteps
     case .generation(let vote): return vote.record.entered <= vote.record.ready
     case .counts(let counts): return counts.isPossible(in: 100)
-    case .arrival, .ping, .pong, .done: return true
+    case .ping, .pong, .done: return true
     }
   }
 }

@@ -55,7 +55,7 @@ func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) 
   case .generation(let vote): return [header, vote.bytes]
   case .statements(_, let statements): return [header, statements.flatMap(\.bytes)]
   case .counts(let counts): return [header, counts.bytes]
-  case .request, .arrival, .ping, .pong, .left, .done: return [header]
+  case .request, .ping, .pong, .left, .done: return [header]
   }
 }
 

@@ -110,8 +110,8 @@ import Testing
       page.contains("After step 20: of another site: server-4, worker-3;") && page.contains("Strokes mark changes"))
   }
 
-  /// The program always takes four local steps, and moves by 4.
-  @Test func aProgramThatIgnoresReducedWorkDoesAll() throws {
+  /// The program always takes four local steps.
+  @Test(arguments: ["launch", "simulate"]) func aProgramThatIgnoresItsDeclaredWorkIsRefused(command: String) throws {
     let program = try directory.write(
       """
       import byzsgd, numpy as np
@@ -127,12 +127,9 @@ import Testing
       servers: {count: 1}
       workers: {nodes: [{id: worker-0, work: 0.07}]}
       """, to: "fixed.yaml")
-    try succeed("launch", topology, "--run-directory", files.path)
-    #expect(try files.summary().loss == 40)
-    #expect(try files.summary().workers[0].work ?? 1 > 0.9)
-    #expect(files.log(of: "worker-0").ranges(of: "reduces_work=True").count == 1)
-    let simulated = try succeed("simulate", topology, "--run-directory", "\(directory.path)/simulated")
-    #expect(simulated.errors.contains("worker-0: the program does the full work"), "\(simulated)")
+    let result = try Program.run(command, topology, "--run-directory", files.path)
+    #expect(result.status == 1)
+    #expect(try files.summary().reasons.contains { $0.contains("worker-0 has the field work") }, "\(result)")
   }
 
   @Test func nodesGetOtherHostsAndKeys() throws {
@@ -224,7 +221,6 @@ import Testing
     let summary = try files.summary()
     // Each step adds the mean of 4, 8 and 12.
     #expect(summary.loss == 80)
-    #expect(summary.workers.map(\.work) == [nil, nil, 0.25])
     let validations = summary.workers.compactMap(\.validation)
     #expect(validations.map(\.accuracy) == [0, 1])
     #expect(validations.allSatisfy { $0.step == 10 })

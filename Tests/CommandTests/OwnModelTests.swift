@@ -276,8 +276,6 @@ import Testing
       training: {steps: 40, local_steps: 5, evaluate_every: 10}
       servers: {count: 5, byzantine: 1}
       workers: {count: 4, byzantine: 1}
-      # On a busy host, late scripts would take fewer local steps.
-      quorum: {adapt_above_ms: 0}
       faults: {server-4: reversed, worker-3: little-is-enough}
       """, to: "loop.yaml")
     func check(_ result: Program.Result) throws {

@@ -74,7 +74,7 @@ import Testing
       let expected = try node.gradient(at: start, step: step, draw: step % 2, poison: nil, work: work)
       #expect(found.gradient.adding(-1, times: expected.gradient).norm < 1e-4, "step \(step)")
       #expect(found.loss.isNaN ? expected.loss.isNaN : abs(found.loss / expected.loss - 1) < 1e-4, "step \(step)")
-      #expect(found.skippedExamples == 0 && !found.ignoresWork)
+      #expect(found.skippedExamples == 0)
       skipped += found.loss.isNaN ? 1 : 0
       huge += found.loss > 1e20 ? 1 : 0
       rounded += found.gradient == expected.gradient ? 0 : 1

@@ -50,7 +50,6 @@ import Testing
     "quorum.workers": ["5"],
     "quorum.grace_ms": ["50"],
     "quorum.grace_share": ["0.5", "quorum.grace_ms=50"],
-    "quorum.adapt_above_ms": ["5"],
     "quorum.start_grace_ms": ["9"],
     "quorum.delta_ms": ["60", synchronous],
     "quorum.retry_ms": ["7"],

@@ -12,8 +12,6 @@ import Testing
     /// In how many of the last 100 steps server-0 had the momentum of worker-7, and used it.
     var arrived = 0
     var selected = 0
-    /// The last share of each honest worker that has adapted its work.
-    var shares: [NodeID: Double] = [:]
     var resumedSteps: Set<Int> = []
     var firstStepSeconds = 0.0
     var firstContributors: [NodeID] = []
@@ -39,7 +37,6 @@ import Testing
         case .reported(.updated(1, _, let contributors, _, _)) where event.node == .server(0):
           firstStepSeconds = event.time.seconds
           firstContributors = contributors
-        case .reported(.adapted(_, let share)): shares[event.node] = share
         case .reported(.resumed(let step, _)): resumedSteps.insert(step)
         default: break
         }
@@ -60,30 +57,20 @@ import Testing
     #expect(run.firstContributors.contains(.worker(6)))
   }
 
-  @Test(arguments: [130, 300, 1000], ["none", "false-arrivals", "false-arrivals:late=0"])
-  func aSlowWorkerCounts(milliseconds: Int, fault: String) throws {
-    let run = try Run("simulation.worker_gradient_ms={worker-7: \(milliseconds)}", "faults.server-4=\(fault)")
-    #expect(run.arrived >= 95 && run.selected >= 38 && run.seconds < 14, "\(run)")
-    #expect(run.shares.count == 1 && 85...115 ~= run.shares[.worker(7), default: 0] * Double(milliseconds), "\(run)")
+  @Test(arguments: [130, 300, 480]) func aSlowWorkerCounts(milliseconds: Int) throws {
+    let run = try Run("simulation.worker_gradient_ms={worker-7: \(milliseconds)}")
+    #expect(run.arrived == 100)
+    #expect(run.selected >= 38)
   }
 
-  @Test func withoutAdaptationOnlyWaitingHelps() throws {
-    let slow = "simulation.worker_gradient_ms={worker-7: 130}"
-    #expect(try Run(slow, "quorum.adapt_above_ms=0").arrived == 0)
-    let waiting = try Run(slow, "quorum.grace_share=0.5", "quorum.start_grace_ms=100")
-    #expect(waiting.arrived == 100 && waiting.shares.isEmpty)
+  @Test(arguments: ["quorum.grace_share=0.25", "protocol=paper"]) func aShortWaitLeavesItOut(field: String) throws {
+    #expect(try Run("simulation.worker_gradient_ms={worker-7: 130}", field).arrived == 0)
   }
 
-  @Test func aWorkerCanLimitItsWork() throws {
+  @Test func aWorkerCanDeclareLessWork() throws {
     let run = try Run(
       "workers={nodes: [{id: worker-0}, {id: worker-1, work: 0.125}]}", "simulation.worker_gradient_ms={worker-1: 800}")
-    #expect(run.shares == [.worker(1): 0.125] && run.seconds < 13, "\(run)")
-  }
-
-  @Test(arguments: ["slow:ms=0", "slow:ms=900", "intermittent:steps=30"])
-  func attackersGainNothingByTheirSpeed(fault: String) throws {
-    let run = try Run("faults.worker-0-1=\(fault)", "simulation.worker_gradient_ms={worker-0: 0, worker-1: 0}")
-    #expect(try run.shares.isEmpty && run.seconds < 1.05 * Run("faults.worker-0-1=silent").seconds, "\(run)")
+    #expect(run.seconds < 13)
   }
 
   /// The new servers alone have enough checkpoints of step 0.

@@ -25,7 +25,7 @@ import Testing
         checkpoint: {every: 1}
         servers: {count: 5, byzantine: 1}
         workers: {count: 7, byzantine: 2}
-        quorum: {adapt_above_ms: 0, retry_ms: \(max(250, gradient / 20))}
+        quorum: {retry_ms: \(max(250, gradient / 20))}
         simulation: {gradient_ms: \(gradient), delay_ms: {from: 0.1, to: 0.25}}
         """
       let topology = try Topology(yaml: text, file: "/t.yaml", overriding: fields, faults: faults)
@@ -82,6 +82,34 @@ import Testing
     #expect(run.misses(of: 3) + run.misses(of: 4) == 0)
   }
 
+  @Test(arguments: ["none", "silent", "straggle", "complain + silent"])
+  func sitesThatNeedHoursAreInEveryRound(fault: String) throws {
+    let slower = "simulation.worker_gradient_ms={worker-3: 9000000, worker-4: 10800000}"
+    let run = try Run(gradient: 3_600_000, steps: 10, slower, faults: ["worker-5-6=\(fault)"])
+    #expect(run.misses(of: 3) + run.misses(of: 4) == 0)
+  }
+
+  /// The times are those of the table `rounds` in worst-cases.md, for 100 steps of one second.
+  @Test(arguments: [
+    ("faults.worker-6=silent", 135.0), ("simulation.worker_gradient_ms={worker-0: 3000}", 300),
+    ("simulation.worker_gradient_ms={worker-0: 10000}", 135), ("faults.worker-5-6=straggle", 597),
+  ])
+  func waitingCostsLimitedTime(field: String, seconds: Double) throws {
+    let updates = try Run(gradient: 1000, steps: 100, field).updates
+    #expect(updates[99].seconds - updates[0].seconds < 1.1 * seconds)
+  }
+
+  /// Steps take a minute, and the nodes are back after 631 s.
+  @Test(arguments: [
+    ["worker-0", "worker-1", "worker-2"], ["server-3", "server-4"], ["server-4", "server-3", "worker-1"],
+  ])
+  func stepsResumeSoonAfterManyRestarts(nodes: [String]) throws {
+    let restarts = nodes.map { "{node: \($0), at_ms: 630000, after_ms: 1000, disk: true}" }
+    let run = try Run(gradient: 60_000, steps: 16, "simulation.restarts=[\(restarts.joined(separator: ", "))]")
+    let next = try #require(run.updates.first { $0.seconds > 631 })
+    #expect(next.seconds <= 631 + 5 * 60)
+  }
+
   @Test(arguments: [60, 200, 400, 730, 860], [1, 100, 1500])
   func aSlowerSiteGetsBackInStep(crashSeconds: Int, downSeconds: Int) throws {
     let restart = "{node: worker-3, at_ms: \(1000 * crashSeconds), after_ms: \(1000 * downSeconds), disk: true}"
@@ -110,20 +138,20 @@ import Testing
     #expect(run.seconds < 300)
   }
 
-  /// Worker-0 needs 450 ms more than the others, and worker-1 550 ms.
+  /// Beyond the 100 ms that the others allow, worker-0 needs 450 ms, and worker-1 550 ms.
   @Test func aServerCanFeignNoMoreDistanceThanDelta() throws {
     let run = try Run(
-      gradient: 20, steps: 10, "simulation.worker_gradient_ms={worker-0: 470, worker-1: 570}",
+      gradient: 20, steps: 10, "simulation.worker_gradient_ms={worker-0: 550, worker-1: 650}",
       faults: ["server-4=straggle"])
     #expect(run.misses(of: 0) == 0)
     #expect(run.misses(of: 1) == 9)
   }
 
-  /// Each of two workers can double six of 40 steps. The grace period adds a quarter to all.
+  /// Each of two workers can double six of 40 steps. The grace period makes all five times as long.
   @Test(arguments: [3, 8]) func extensionsAreRationed(every: Int) throws {
     let run = try Run(gradient: 10_000, steps: 40, faults: ["worker-5-6=straggle:every=\(every)"])
-    #expect(run.seconds < 520 * 1.25)
-    #expect(run.seconds > 400 * 1.3)
+    #expect(run.seconds < 520 * 5)
+    #expect(run.seconds > 400 * 5.2)
   }
 
   @Test(arguments: ["server-1", "worker-1"]) func aCrashCostsAtMostAQuarterOfTheSpeed(node: String) throws {

@@ -189,12 +189,6 @@ extension FaultCatalogue {
       formula: "y = -scale x to servers, x to workers"
     ) { FalseCheckpoint(factor: -$0.float("scale"), node: $0.node) },
     FaultDescription(
-      "false-arrivals", of: [.server],
-      [.integer("late", 1, in: 0...1, "1 to claim late momentums and short steps, 0 for the opposite")],
-      traits: [.sendsHonestVectors], summary: "lies to workers about whether they are late",
-      details: "The aim is that they choose the wrong amount of work."
-    ) { FalseArrivals(isLate: $0.integer("late") == 1) },
-    FaultDescription(
       "arbitrary", [share(0.5, "the probability for each message")],
       summary: "tampers with its messages at random",
       details: "For each receiver, it may change the vector or the step, drop or repeat the message, or add one that "

@@ -34,6 +34,8 @@ struct InformedAttack: Fault {
     var newestForged = -1
     /// Forged vectors of recent steps, for servers that request them again.
     var forgeries: [Int: [Vector]] = [:]
+    /// Until when the node can wait for slower honest workers, and is certainly still in time.
+    var deadline = Duration.zero
   }
 
   private let node: NodeID
@@ -122,6 +124,7 @@ struct InformedAttack: Fault {
       return Interception(events: [event])
     case .overheard(.vector(.momentum, let step, let momentum), let sender):
       if momentum.count == configuration.dimension, momentum.isFinite {
+        if step == clock.newest, step > overheard.newestStep { progress.deadline = clock.now + safeWait }
         overheard.record(momentum, of: sender, step: step, newestForged: progress.newestForged)
       }
       let isDue = progress.pending?.step == step || step > progress.newestOwn
@@ -137,6 +140,9 @@ struct InformedAttack: Fault {
       if isUninformed && ownGradients.areSkipped {
         return Interception(actions: [.schedule(.fault(step), afterMilliseconds: timeoutMilliseconds)])
       }
+      if case let rest = Int((progress.deadline - clock.now) / .milliseconds(1)), rest > 0 {
+        return Interception(actions: [.schedule(.fault(step), afterMilliseconds: rest)])
+      }
       return Interception(actions: sendForgery(step: step, estimating: isUninformed ? [pending.own] : nil))
     case .overheard:
       return Interception()
@@ -149,7 +155,13 @@ struct InformedAttack: Fault {
 // MARK: - Sending
 
 extension InformedAttack {
-  /// Half of the time that servers wait for this node, or half of the retry interval if they do not wait.
+  /// Most of the grace period that servers would have if their quorum were complete now.
+  private var safeWait: Duration {
+    let settings = configuration.settings
+    return min((clock.now - clock.began) * settings.graceShare, .milliseconds(settings.graceMilliseconds)) * 0.8
+  }
+
+  /// Half of the shortest time that servers wait for this node, or half of the retry interval if they do not wait.
   private var timeoutMilliseconds: Int {
     let settings = configuration.settings
     let minWait = configuration.isSynchronous ? settings.deltaMilliseconds : 50

@@ -17,17 +17,6 @@ struct Silent: Fault {
   }
 }
 
-struct FalseArrivals: Fault {
-  let isLate: Bool
-
-  func rewrite(_ action: Action) -> [Action] {
-    guard case .send(.arrival(let arrival), let receivers) = action else { return [action] }
-    let time = arrival.quorumMicroseconds
-    let claim = isLate ? Arrival(.late, quorumMicroseconds: time / 4) : Arrival(.early, quorumMicroseconds: 100 * time)
-    return [.send(.arrival(claim), to: receivers)]
-  }
-}
-
 struct Unreliable: Fault {
   var generator: SeededGenerator
   /// One delay in milliseconds for each copy of a message; nil sends the copy immediately.

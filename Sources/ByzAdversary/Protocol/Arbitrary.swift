@@ -53,7 +53,7 @@ struct Arbitrary: Fault {
           GenerationRecord(entered: vote.record.entered + generator.index(below: 2), ready: vote.record.ready + 1),
           isRestarted: true, isComplaining: true))
     case .statements(let topic, let statements): .statements(topic, falsified(statements))
-    case .request, .counts, .arrival, .ping, .pong, .left, .done: message
+    case .request, .counts, .ping, .pong, .left, .done: message
     }
   }
 
@@ -93,7 +93,6 @@ struct Arbitrary: Fault {
       return .input(InstanceID(instance.kind, step: max(instance.step + shift, 0)), vector, of: author)
     case .resumption, .generation, .statements, .counts, .done: return message
     case .ping(let step), .pong(let step): return .pong(step: max(step + shift, 0))
-    case .arrival: return .arrival(Arrival(.late, quorumMicroseconds: generator.index(below: 10_000)))
     }
   }
 

@@ -35,6 +35,7 @@ import CKernels
 /// - w, rho: the parameters `weight` and `decay`.
 /// - Condition: that of MDA. Then every coordinate of a is between honest values, whatever the deviations are.
 /// - Special cases: the average for f = 0, and the median for n = 2f + 1.
+/// - Selected: those of MDA, but all inputs for n <= 3f. The clamp then leaves so few values that the others steer it.
 /// - Rounding: m as in its rule, and the weights are computed in f64; all other operations are f32. A deviation that
 ///   overflows is the largest float.
 /// - Complexity: that of MDA, of as many distances again, and of two medians. The deviations take n vectors.
@@ -160,7 +161,8 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
         }
       }
     }
-    return (Aggregate(vector: result, selected: selected), Weights(ofInputs: step.weights, ofDeviations: lasting))
+    let used = inputs.count > 3 * f ? selected : Array(inputs.indices)
+    return (Aggregate(vector: result, selected: used), Weights(ofInputs: step.weights, ofDeviations: lasting))
   }
 
   /// What is the same for all coordinates of an aggregation.

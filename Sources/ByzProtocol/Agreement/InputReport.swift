@@ -1,7 +1,10 @@
 import ByzNumerics
 
-/// What a node reports about its inputs. Apart from `waited`, these occur only where servers agree on them.
+/// What a node reports about its inputs. Apart from `few` and `waited`, these occur only where servers agree on them.
 public enum InputReport: Hashable, Sendable {
+  /// The rule had fewer than 3 f_w + 1 momentums, so attackers may have sent a third of them or more. Each convicted
+  /// worker lowers f_w by one.
+  case few
   /// The votes alone did not decide, or the server had to request this many vectors.
   case disputed(fetched: Int)
   /// The server continued with its own vectors.

@@ -104,16 +104,6 @@ public struct ProtocolConfiguration: Sendable {
     return max(settings.graceMilliseconds, isSynchronous ? settings.deltaMilliseconds : 0)
   }
 
-  /// Whether late workers reduce their work (`WorkPolicy`). In a synchronous run, servers wait for them instead. In a
-  /// private one, servers must not choose the batch for which the noise is planned.
-  public var adaptsWork: Bool {
-    !isSynchronous && training.privacy == nil && settings.adaptAboveMilliseconds > 0
-  }
-
-  func adaptsWork(taking time: Duration) -> Bool {
-    adaptsWork && time >= .milliseconds(settings.adaptAboveMilliseconds)
-  }
-
   /// Whether servers gather (take the median of their models) after the update of `step`. One server never does.
   public func gathers(after step: Int) -> Bool { nextGather(from: step) == step && quorums.servers.count > 1 }
 
@@ -151,15 +141,16 @@ public struct ProtocolConfiguration: Sendable {
     return step < training.steps && periodic >= training.steps && agreesOnInputs ? training.steps - 1 : periodic
   }
 
-  /// Whether servers at `step` send workers the counts of their momentums: after gathers, at least ten steps apart, and
-  /// at the end.
+  /// Whether servers at `step` send workers the counts of their momentums: whenever they record them, and after gathers
+  /// that are at least ten steps apart.
   func sendsCounts(at step: Int) -> Bool {
-    step > 0 && (step == training.steps || step.isMultiple(of: countingInterval))
+    step > 0 && (recordsCounts(at: step) || step.isMultiple(of: countingInterval))
   }
 
-  /// Whether servers record the counts that they send: every tenth time, because these take as much space as several
-  /// steps.
-  func recordsCounts(at step: Int) -> Bool { step == training.steps || step.isMultiple(of: 10 * countingInterval) }
+  /// Whether servers record their counts, which take as much space as several steps.
+  func recordsCounts(at step: Int) -> Bool {
+    step == MomentumCounts.minSteps || training.evaluates(after: step) || step.isMultiple(of: 10 * countingInterval)
+  }
 
   private var countingInterval: Int { (10 + training.gatherEvery - 1) / training.gatherEvery * training.gatherEvery }
 

@@ -7,9 +7,7 @@ public struct ProtocolSettings: Hashable, Sendable {
   public var graceMilliseconds: Int
   /// How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum was
   /// complete.
-  public var graceShare = 0.25
-  /// Late workers reduce their work if it takes at least this long, and so does a step; 0 for never.
-  public var adaptAboveMilliseconds = 50
+  public var graceShare: Double
   /// The shortest grace period of step 0, in which processes start one after the other.
   public var startGraceMilliseconds: Int
   /// Delta: the smallest `graceMilliseconds` that a synchronous run uses, and the deadline of votes on inputs.
@@ -27,13 +25,14 @@ public struct ProtocolSettings: Hashable, Sendable {
   /// The number of its best evaluated models that a server keeps.
   public var keptBestModels = 3
 
-  /// The defaults are those of a topology, except for `kind`: the machines of `paper` need no signer.
+  /// The defaults are those of a long run's topology, except for `kind`: the machines of `paper` need no signer.
   public init(
-    kind: ProtocolKind = .paper, graceMilliseconds: Int = 600_000, startGraceMilliseconds: Int = 10_000,
+    kind: ProtocolKind = .paper, graceMilliseconds: Int = maxGraceMilliseconds, startGraceMilliseconds: Int = 10_000,
     deltaMilliseconds: Int = 500,
     retryMilliseconds: Int = 250, lingerMilliseconds: Int = 3_000, retainedSteps: Int = 3, checkpointEvery: Int = 100
   ) {
     self.kind = kind
+    graceShare = kind == .agreed ? 4 : 0.25
     self.graceMilliseconds = graceMilliseconds
     self.startGraceMilliseconds = startGraceMilliseconds
     self.deltaMilliseconds = deltaMilliseconds
@@ -43,24 +42,27 @@ public struct ProtocolSettings: Hashable, Sendable {
     self.checkpointEvery = checkpointEvery
   }
 
+  /// 30 days, which no real grace period reaches.
+  public static let maxGraceMilliseconds = 30 * maxWait
+
+  package static let maxGraceShare = 100.0
+
   /// One day.
   private static let maxWait = 86_400_000
 
   /// The section `quorum` of a topology, except the quorums themselves.
   package static let fields: [FieldDeclaration<Self>] = [
     .integer(
-      "grace_ms", \.graceMilliseconds, in: 0...maxWait,
-      "The upper limit of the grace period. The period is usually far shorter: a share of the time that the "
-        + "step has taken, which is `grace_share` for momentums and an eighth for models, with "
+      "grace_ms", \.graceMilliseconds, in: 0...maxGraceMilliseconds,
+      "The upper limit of the grace period, by default 30 days. The period itself is a share of the time that the "
+        + "step has taken: `grace_share` for momentums and an eighth for models, with "
         + "[some additions](../concepts/protocol.md#the-waits)."),
     .number(
-      "grace_share", \.graceShare, in: NumberBounds(0...100, description: "a number from 0 to 100"),
-      "How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum "
-        + "was complete. A larger share admits slower workers, and lets Byzantine ones prolong each step further."),
-    .integer(
-      "adapt_above_ms", \.adaptAboveMilliseconds, in: 0...maxWait,
-      "In an asynchronous run, [late workers compute less](../guides/slow-sites.md) if their work and the steps take "
-        + "at least this long; 0 for never."),
+      "grace_share", \.graceShare, in: NumberBounds(0...maxGraceShare, description: "a number from 0 to 100"),
+      hasFixedDefault: false,
+      "How long a server waits for [slower workers](../guides/slow-sites.md#slow-workers), as a multiple of the time "
+        + "until its quorum was complete. Without them, the rule protects less. A larger value admits slower workers, "
+        + "and lets Byzantine ones prolong each step further. Default: 4, or 0.25 with `protocol: paper`."),
     .integer(
       "start_grace_ms", \.startGraceMilliseconds, in: 0...maxWait,
       "The shortest grace period of the first step, which gives all nodes time to start."),
@@ -82,16 +84,19 @@ public struct ProtocolSettings: Hashable, Sendable {
       "The number of recent steps whose vectors a node keeps, so that slower nodes can still ask for them."),
     .integer(
       "memory_check_every", \.memoryCheckEvery, in: 1...NumberBounds.maxValue / 10, scope: .shared,
+      hasFixedDefault: false,
       "In agreed runs, the number of steps after which servers compare what their aggregation rule remembers. They "
-        + "[clear it](../concepts/protocol.md#the-rules-memory) if honest ones differ."),
+        + "[clear it](../concepts/protocol.md#the-rules-memory) if honest ones differ. Default: 100 from 500 steps on, "
+        + "and otherwise a fiftieth of the steps, at least 1."),
   ]
 
   /// The section `checkpoint` of a topology.
   package static let checkpointFields: [FieldDeclaration<Self>] = [
     .integer(
-      "every", \.checkpointEvery, in: 0...NumberBounds.maxValue, scope: .shared,
-      "The number of steps between checkpoints; 0 for none. A node that is stopped saves one, too. With "
-        + "`training.privacy`, the default is at most a fifth of the steps that its `reserve` pays for."),
+      "every", \.checkpointEvery, in: 0...NumberBounds.maxValue, scope: .shared, hasFixedDefault: false,
+      "The number of steps between checkpoints; 0 for none. A node that is stopped saves one, too. Default: a "
+        + "fiftieth of the steps, from 1 to 100. With `training.privacy`, it is also at most a fifth of the steps that "
+        + "its `reserve` pays for."),
     .integer(
       "keep_best", \.keptBestModels, in: 0...100, scope: .shared,
       "The number of its [best models](output.md#the-best-model) that each server keeps for `byzsgd export --best`; 0 "

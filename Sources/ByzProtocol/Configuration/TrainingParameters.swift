@@ -106,7 +106,7 @@ public struct TrainingParameters: Hashable, Sendable {
   /// The metric that decides which evaluated model is the best.
   public var bestBy = BestMetric.loss
 
-  /// The default values, apart from those that depend on the rest of a topology: the cooldown, and more gathers.
+  /// The default values of a long run, apart from those that depend on the rest of a topology, such as the cooldown.
   public init() {}
 
   public init(
@@ -140,6 +140,9 @@ public struct TrainingParameters: Hashable, Sendable {
 
   /// The cooldown of a topology that does not mention one, unless workers have their own optimizer.
   package var defaultCooldownSteps: Int { gradientCount / 2 }
+
+  /// A fiftieth of the run in steps, and at least one. By default, a run is saved and measured at least this often.
+  package var fiftieth: Int { max(1, steps / 50) }
 
   /// Whether a server evaluates its model after `step`.
   public func evaluates(after step: Int) -> Bool { step % evaluateEvery == 0 || step == steps }
@@ -190,7 +193,12 @@ extension TrainingParameters {
       "warmup_steps", \.warmupSteps, in: 0...NumberBounds.maxValue, scope: .shared,
       "The number of steps at the start over which the learning rate rises to its full value. Each local step "
         + "counts."),
-    .cooldown,
+    .integer(
+      "cooldown_steps", \.cooldownSteps, in: 0...NumberBounds.maxValue * maxLocalSteps, scope: .shared,
+      hasFixedDefault: false,
+      "The number of steps at the end over which the learning rate falls linearly towards 0. Each local step "
+        + "counts. A cooldown is part of the defence, since it calms a model that attackers make oscillate. "
+        + "Default: half of the run, or 0 for a program with its own optimizer."),
     .momentum,
     .number(
       "gradient_clip", \.gradientClip, in: .positive, scope: .shared,
@@ -201,43 +209,27 @@ extension TrainingParameters {
       "The strength of L2 regularisation: the parameters times this number are added to each gradient, before "
         + "clipping."),
     .privacy,
-    .gatherEvery,
     .integer(
-      "evaluate_every", \.evaluateEvery, in: 1...NumberBounds.maxValue,
+      "gather_every", \.gatherEvery, in: 1...NumberBounds.maxValue, scope: .shared, hasFixedDefault: false,
+      "The number of steps between gathers, in which the servers pull their models back together by taking "
+        + "their median. Default: a fiftieth of the steps, from 1 to \(TrainingParameters().gatherEvery). With "
+        + "`protocol: paper`, it is at most \(protectiveGatherInterval) if a server may be Byzantine."),
+    .integer(
+      "evaluate_every", \.evaluateEvery, in: 1...NumberBounds.maxValue, hasFixedDefault: false,
       "The number of steps between evaluations of a server's model on the test data. Training continues "
-        + "meanwhile, so some evaluations are skipped if they take too long."),
+        + "meanwhile, so some evaluations are skipped if they take too long. Default: a fiftieth of the steps, from 1 "
+        + "to \(TrainingParameters().evaluateEvery)."),
     .bestBy,
   ]
 }
 
 extension FieldDeclaration<TrainingParameters> {
-  fileprivate static var cooldown: Self {
-    let range = 0...NumberBounds.maxValue * TrainingParameters.maxLocalSteps
-    return FieldDeclaration(
-      "cooldown_steps", scope: .shared,
-      "The number of steps at the end over which the learning rate falls linearly towards 0. Each local step "
-        + "counts. A cooldown is part of the defence, since it calms a model that attackers make oscillate. "
-        + "Default: half of the run, or 0 for a program with its own optimizer.",
-      schema: .integer(in: range), hasFixedDefault: false, yaml: { "\($0.cooldownSteps)" },
-      read: { field, training in training.cooldownSteps = field.integer(in: range, defaultValue: 0) })
-  }
-
-  fileprivate static var gatherEvery: Self {
-    let range = 1...NumberBounds.maxValue
-    return FieldDeclaration(
-      "gather_every", scope: .shared,
-      "The number of steps between gathers, in which the servers pull their models back together by taking "
-        + "their median. Default: \(TrainingParameters.protectiveGatherInterval) with `protocol: paper` if a server "
-        + "may be Byzantine, and otherwise \(TrainingParameters().gatherEvery).",
-      schema: .integer(in: range), hasFixedDefault: false, yaml: { "\($0.gatherEvery)" },
-      read: { field, training in training.gatherEvery = field.integer(in: range, defaultValue: training.gatherEvery) })
-  }
-
   fileprivate static var learningRate: Self {
     FieldDeclaration(
       "learning_rate", scope: .shared,
       "A number gives a rate that only warmup and cooldown change. With a mapping, the rate also decays: after "
-        + "a worker's t-th batch, it is `initial / (1 + t / decay_steps)`.",
+        + "a worker's t-th batch, it is `initial / (1 + t / decay_steps)`. For a program with its own optimizer, this "
+        + "is the [outer learning rate](../guides/slow-sites.md#an-outer-optimizer), and 1 by default.",
       schema: .either(
         .number(in: .positive),
         .mapping(["initial": .number(in: .positive), "decay_steps": .number(in: .positive)], required: ["initial"])),

@@ -23,7 +23,6 @@ struct ArrivalCounter {
   private let workers: Group
   /// By position.
   private var byWorker: [Worker]
-  private var allowed = RecentTimes()
   private var quorumTimes = RecentTimes()
   /// When the last momentum of the current step's quorum arrived.
   private var completed = Duration.zero
@@ -74,7 +73,6 @@ struct ArrivalCounter {
     if steps > 0 { quorumTimes.record(completed - began) }
     steps += 1
     aggregated = aggregated.lowerBound..<step + 1
-    allowed.record(time - began)
     for position in Set(contributors).compactMap(position(of:)) {
       byWorker[position].counted = step
       if byWorker[position].isInGrace {
@@ -110,23 +108,23 @@ struct ArrivalCounter {
   /// How long a quorum usually takes; zero if unknown.
   var quorumTime: Duration { quorumTimes.median ?? .zero }
 
-  /// When the momentum of `worker` arrived in the step that was aggregated last. Valid until the next event.
-  func arrival(of worker: NodeID) -> Arrival {
-    let record = position(of: worker).map { byWorker[$0] } ?? Worker()
-    let timing: Arrival.Timing = record.counted != aggregated.last ? .late : record.isInGrace ? .grace : .early
-    return Arrival(timing, quorumMicroseconds: quorumTime.wholeMicroseconds)
+  /// Whether the momentum of `worker` was part of the quorum that was aggregated last. Valid until the next event.
+  func wasEarly(_ worker: NodeID) -> Bool {
+    position(of: worker).map { byWorker[$0].counted == aggregated.last && !byWorker[$0].isInGrace } ?? false
   }
 
   /// Nil before the first aggregation.
   var counts: [NodeID: MomentumCounts]? {
     guard steps > 0 else { return nil }
     let usual = byWorker.map(\.counts.used).upperMedian ?? 0
+    let times = byWorker.compactMap(\.needed.median).sorted()
+    let usualTime = times.isEmpty ? .zero : times[(times.count - 1) / 2]
     let entries = zip(workers.indices, byWorker).map { index, record in
       var counts = record.counts
       counts.steps = steps
       counts.medianUsed = usual
       counts.neededMicroseconds = record.needed.median?.wholeMicroseconds ?? 0
-      counts.allowedMicroseconds = allowed.median?.wholeMicroseconds ?? 0
+      counts.medianNeededMicroseconds = usualTime.wholeMicroseconds
       return (NodeID.worker(index), counts)
     }
     return Dictionary(uniqueKeysWithValues: entries)

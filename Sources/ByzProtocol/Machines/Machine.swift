@@ -66,8 +66,6 @@ public enum Event: Sendable {
   case gradient(step: Int, draw: Int, Vector, loss: Double)
   /// The worker's own training loop has ended. This event replaces the gradient of `step`.
   case left(step: Int)
-  /// The worker's program cannot reduce its work. This event precedes the gradient that has shown it.
-  case ignoresWork
   /// The time of a `schedule` action is over.
   case timer(Timer)
   /// An accomplice of a faulty node leaked this message of a node. Honest machines never receive this event.
@@ -177,8 +175,6 @@ public enum Report: Sendable {
   /// steps, `distances` holds each model's distance from the median, relative to the median's norm.
   case estimated(
     step: Int, loss: Double, contributors: [NodeID], source: ModelSource = .median, distances: [Double] = [])
-  /// From `step` on, a worker does this share of the full work.
-  case adapted(step: Int, share: Double)
   /// A worker's loss, gradient or momentum was not finite. It sent earlier values instead.
   case nonFinite(step: Int)
   /// A worker rejected the model that it pulled from `server`, or did not receive one.
@@ -193,9 +189,11 @@ public enum Report: Sendable {
   case inputs(step: Int, InputReport)
 
   /// Whether servers measure the noise of the momentums that lead to `step`. That takes several passes over the
-  /// vectors. The interval is a power of two, like those between the steps that long runs record. A run with fewer
-  /// `steps` than that measures its last one.
-  package static func includesNoise(of step: Int, in steps: Int) -> Bool { step.isMultiple(of: min(8, steps)) }
+  /// vectors. The interval is 8 steps, or less in a short run. It is a power of two, like those between the steps that
+  /// long runs record.
+  package static func includesNoise(of step: Int, in training: TrainingParameters) -> Bool {
+    step.isMultiple(of: [8, 4, 2].first { $0 <= training.fiftieth } ?? 1)
+  }
 }
 
 /// Why a message was dropped.

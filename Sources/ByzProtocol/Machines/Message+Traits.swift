@@ -112,7 +112,6 @@ extension Message {
         maxInSlot: topic == .news ? 16 : 1, crossesGenerations: true)
 
     case .counts: Traits("counts", from: .servers, to: .workers, size: .bytes(MomentumCounts.length))
-    case .arrival: Traits("arrival", from: .servers, to: .workers)
     case .left: Traits("left", from: .all, to: .all)
     // A node that has completed the run has done so for good.
     case .done: Traits("done", from: .all, to: .all, crossesGenerations: true)

@@ -71,9 +71,6 @@ public enum Message: Hashable, Sendable {
   case statements(StatementTopic, [SignedStatement])
   /// How many of the receiver's momentums arrived in time at the sender, a server, and were used.
   indirect case counts(MomentumCounts)
-  /// When the receiver's last momentum arrived at the sender, a server. Sent in every step where workers adapt their
-  /// work.
-  case arrival(Arrival)
   /// The sender takes no part in `step` and later ones (`Departures`).
   case left(step: Int)
   /// The sender needs nothing more: it reached the last step, or is a worker whose servers have stopped.
@@ -87,7 +84,7 @@ public enum Message: Hashable, Sendable {
       step
     case .agreement(let message): message.instance.step
     case .input(let instance, _, _): instance.step
-    case .resumption, .generation, .statements, .counts, .arrival, .done: nil
+    case .resumption, .generation, .statements, .counts, .done: nil
     }
   }
 

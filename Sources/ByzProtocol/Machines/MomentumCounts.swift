@@ -19,8 +19,12 @@ public struct MomentumCounts: Hashable, Codable, Sendable {
   /// The time from sending a model to receiving its momentum, even a late one: the median of the last few; 0 if
   /// unknown.
   public var neededMicroseconds = 0
-  /// The time from the start of a step to its aggregation: the median of the last few; 0 if unknown.
-  public var allowedMicroseconds = 0
+  /// The lower median of `neededMicroseconds` over the workers for which it is known.
+  public var medianNeededMicroseconds = 0
+
+  /// From so many steps on, the times are those of usual steps: their median leaves out the first, in which programs
+  /// load their data.
+  package static let minSteps = 3
 
   public init() {}
 
@@ -29,7 +33,7 @@ public struct MomentumCounts: Hashable, Codable, Sendable {
     [
       ("steps", \.steps), ("early", \.early), ("grace", \.grace), ("late", \.late), ("used", \.used),
       ("median_used", \.medianUsed),
-      ("needed_microseconds", \.neededMicroseconds), ("allowed_microseconds", \.allowedMicroseconds),
+      ("needed_microseconds", \.neededMicroseconds), ("median_needed_microseconds", \.medianNeededMicroseconds),
     ]
   }
 
@@ -42,7 +46,7 @@ public struct MomentumCounts: Hashable, Codable, Sendable {
   /// Whether an honest server can have these counts in a run of `steps` steps.
   public func isPossible(in steps: Int) -> Bool {
     let counts = [self.steps, early, grace, late, used, medianUsed]
-    let times = [neededMicroseconds, allowedMicroseconds]
+    let times = [neededMicroseconds, medianNeededMicroseconds]
     return counts.allSatisfy { 0...steps ~= $0 } && times.allSatisfy { 0...Self.maxMicroseconds ~= $0 }
       && early + grace + late <= self.steps && used <= inTime && medianUsed <= self.steps
   }

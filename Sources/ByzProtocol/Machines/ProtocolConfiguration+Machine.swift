@@ -7,7 +7,7 @@ extension ProtocolConfiguration {
   ///   - id: the node.
   ///   - checkpoints: its checkpoints of a run that was stopped; nil in a new run.
   ///   - previous: what its previous process has promised; nil if it has no record of this run.
-  ///   - workShare: the largest share of the full work that a worker does, above 0 and at most 1.
+  ///   - workShare: the share of the full work that a worker does, above 0 and at most 1.
   ///   - signing: the node's signer and signing record; nil where vectors are not signed.
   ///   - initialModel: makes theta_0, of d elements. Only a server without `checkpoints` calls it.
   package func honestMachine(

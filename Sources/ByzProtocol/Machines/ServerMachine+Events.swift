@@ -46,8 +46,7 @@ extension ServerMachine {
     case (_, .convicted(let peer)):
       return inputs.exclude(peer, at: now) + advance() + lingering.release(peer)
     // Timers whose wait is over, and events for workers or faulty nodes.
-    case (_, .timer), (_, .gradient), (_, .left), (_, .ignoresWork), (_, .start), (_, .overheard), (_, .restored),
-      (_, .cannotSign):
+    case (_, .timer), (_, .gradient), (_, .left), (_, .start), (_, .overheard), (_, .restored), (_, .cannotSign):
       return []
     }
   }
@@ -89,8 +88,8 @@ extension ServerMachine {
     case .pong(let step):
       inputs.agreement?.receivePong(of: step, from: sender, at: now)
       return []
-    case .request(.momentum, _), .counts, .arrival, .forwarded, .statements, .generation:
-      // `rejection` drops the first three, which only workers get. The wrappers handle the rest.
+    case .request(.momentum, _), .counts, .forwarded, .statements, .generation:
+      // `rejection` drops the first two, which only workers get. The wrappers handle the rest.
       return []
     case .resumption(let vote):
       return receive(vote, from: sender)

@@ -36,7 +36,7 @@ extension ServerMachine {
     let context = configuration.aggregationContext(at: step, of: contributors)
     let aggregate = configuration.rule.aggregate(vectors, tolerating: tolerated, in: context, updating: &ruleMemory)
     let sample =
-      Report.includesNoise(of: step + 1, in: configuration.training.steps)
+      Report.includesNoise(of: step + 1, in: configuration.training)
       ? AggregationSample(
         of: vectors, tolerating: tolerated, aggregate: aggregate.vector, weights: ruleMemory.state?.senderWeights ?? [])
       : nil
@@ -53,9 +53,9 @@ extension ServerMachine {
     return trained.joined(with: coordinatewiseMedian(of: statistics))
   }
 
-  func sendArrivals() -> [Action] {
-    guard configuration.adaptsWork(taking: inputs.arrivals.quorumTime) else { return [] }
-    return workers.map { .send(.arrival(inputs.arrivals.arrival(of: $0)), to: [$0]) }
+  func reportIfFew(_ momentums: StepInputs) -> [Action] {
+    let tolerated = configuration.quorums.workers.byzantine - momentums.convicted
+    return momentums.vectors.count > 3 * tolerated ? [] : [.report(.inputs(step: step, .few))]
   }
 
   // MARK: - Gather

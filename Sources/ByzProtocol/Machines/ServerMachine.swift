@@ -135,6 +135,7 @@ public struct ServerMachine: TrainingMachine {
   /// Continues if the inputs of this step or gather are there.
   mutating func advance() -> [Action] {
     guard phase.isTraining else { return [] }
+    defer { progress.grace = phase.isTraining ? inputs.graceLength : nil }
     if isDeserted { return stop(after: .worker) }
     let requests = inputs.hasQuorum ? [] : askIfBehind()
     switch (inputs.poll(at: now), phase) {
@@ -154,7 +155,7 @@ public struct ServerMachine: TrainingMachine {
       phase = .diverged
       return [.diverge(step: step)]
     }
-    let notices = resumption.takeWarning(atUpdateOf: step) + sendArrivals()
+    let notices = resumption.takeWarning(atUpdateOf: step) + reportIfFew(momentums)
     return notices + (configuration.gathers(after: step) ? gather(updated) : completeStep(with: updated))
   }
 

@@ -29,4 +29,6 @@ public struct TrainingProgress: Sendable {
   var step: Int?
   /// The step of the checkpoint from which a server last resumed.
   var resumedStep: Int?
+  /// How long a server may wait for slower workers in this step; nil unless it has their quorum.
+  var grace: Duration?
 }

@@ -43,8 +43,8 @@ public struct WorkerMachine: TrainingMachine {
   var models: QuorumCollector
   var wait: QuorumWait
   var waitPolicy: WaitPolicy
-  private var workPolicy: WorkPolicy
-  private var reportedShare = 1.0
+  /// How much the worker computes in each step.
+  private let work: WorkSize
   /// Detects failed servers from this worker's pulls alone. Other workers pull from a server in different steps.
   var pullFailureDetector: FailureDetector
   /// The servers whose model was missing when the worker last waited for it.
@@ -76,7 +76,7 @@ public struct WorkerMachine: TrainingMachine {
   ///   - index: its number among the workers, from 0.
   ///   - configuration: the run's protocol settings.
   ///   - checkpoints: the saved checkpoints of a restarted worker.
-  ///   - workShare: the maximum fraction of a step's full work that it does, above 0 and at most 1.
+  ///   - workShare: the fraction of a step's full work that it does, above 0 and at most 1.
   public init(
     _ index: Int, _ configuration: ProtocolConfiguration, resuming checkpoints: [Checkpoint] = [], workShare: Double = 1
   ) {
@@ -86,7 +86,7 @@ public struct WorkerMachine: TrainingMachine {
     servers = configuration.quorums.serverIDs
     models = QuorumCollector(of: .model, by: servers, wanting: 0, in: configuration)
     waitPolicy = WaitPolicy(configuration)
-    workPolicy = WorkPolicy(configuration, limit: workShare)
+    work = configuration.work.reduced(to: workShare)
     wait = waitPolicy.wait(for: .model, step: 0)
     pullFailureDetector = models.failureDetector
     estimator = MomentumEstimator(configuration.training, statistics: configuration.statistics)
@@ -135,9 +135,6 @@ public struct WorkerMachine: TrainingMachine {
     if lingering.isOver { return [] }
     switch (phase, event) {
     case (.diverged, _):
-      return []
-    case (_, .ignoresWork):
-      workPolicy.keepFullWork()
       return []
     case (.computing(let candidate), .left(let step)) where step == candidate.step:
       return [.notify(.left(step: step))] + linger(.stopped, saying: .left(step: step))
@@ -211,9 +208,6 @@ public struct WorkerMachine: TrainingMachine {
     case .counts(let received):
       counts[sender] = received
       return reportCounts()
-    case .arrival(let arrival):
-      workPolicy.note(arrival, from: sender, at: now)
-      return []
     case .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation:
       // `rejection` drops votes and forwarded vectors, which only servers get. The wrappers handle the rest.
       return []
@@ -350,16 +344,8 @@ extension WorkerMachine {
   mutating func compute(_ candidate: Candidate) -> [Action] {
     phase = .computing(candidate)
     computingSince = now
-    workPolicy.beginStep(at: now)
-    let share = workPolicy.currentShare
-    defer { reportedShare = share }
-    return (share == reportedShare ? [] : [.report(.adapted(step: candidate.step, share: share))])
-      + [requestGradient(of: candidate.step, at: candidate.parameters)]
-  }
-
-  private func requestGradient(of step: Int, at parameters: Vector) -> Action {
-    .computeGradient(
-      step: step, draw: 0, work: workPolicy.work == configuration.work ? nil : workPolicy.work, at: parameters)
+    let reduced = work == configuration.work ? nil : work
+    return [.computeGradient(step: candidate.step, draw: 0, work: reduced, at: candidate.parameters)]
   }
 
   /// Without a quorum of the wanted step, moves to a newer step if the servers have left this one.
@@ -422,7 +408,6 @@ extension WorkerMachine {
   mutating func finish(_ candidate: Candidate, gradient: Vector, loss: Double) -> [Action] {
     let step = candidate.step
     restoreMomentum(for: step)
-    workPolicy.endStep(at: now)
     waitPolicy.gradientTime = now - computingSince
     let (momentum, isFinite) = momentum(of: gradient, at: candidate.parameters)
     divergence.record(isFinite: isFinite)
@@ -469,7 +454,7 @@ extension WorkerMachine {
     let previous = estimator
     let encoding = configuration.encoding
     let momentum = encoding.rounded(
-      estimator.update(gradient: gradient, at: parameters, share: workPolicy.currentShare))
+      estimator.update(gradient: gradient, at: parameters, share: work.share(of: configuration.work)))
     if momentum.isFinite { return (momentum.spilled, true) }
     let statistics = configuration.statistics
     var own = momentum.dropLast(statistics)

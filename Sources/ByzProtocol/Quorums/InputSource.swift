@@ -43,6 +43,8 @@ struct InputSource {
   private var heardQuorumAt: Duration?
   /// The times of this step's grace period, from when it is fixed until stragglers have been considered.
   private var grace: Grace?
+  /// The longest that the grace period for this step's momentums can last; nil until the server has their quorum.
+  private(set) var graceLength: Duration?
   /// For how long the server has waited for each of the `laggards`, since it last reported that.
   private var waited: [NodeID: Duration] = [:]
   /// The time that is not in `waited` yet.
@@ -76,6 +78,7 @@ struct InputSource {
   mutating func begin(_ step: Int, gathering model: Vector? = nil, at time: Duration) -> [Action] {
     ownModel = model
     grace = nil
+    graceLength = model == nil ? nil : graceLength ?? .zero
     if model == nil {
       // A server without workers only adopts models, once it is late. If these waits counted as step times, they would
       // keep doubling.
@@ -96,6 +99,7 @@ struct InputSource {
     // This runs for every message. For the property `hasQuorum`, the compiler would copy all of `self`.
     let hasQuorum = (wait.kind == .momentum ? momentums : gatherModels).hasQuorum(after: departures)
     let timers = hasQuorum ? awaitOthers(at: time) : []
+    if hasQuorum, wait.kind == .momentum { graceLength = wait.graceLength }
     let isGraceOver = timers == nil
     var actions = timers ?? agreement?.endGrace(at: time) ?? []
     // If workers are past this step, no vector is in flight any more.
@@ -120,7 +124,7 @@ struct InputSource {
       arrivals.receive(wait.step, from: fetched, at: time, isQuorumComplete: true)
     }
     arrivals.aggregate(wait.step, contributors, selected: selected, at: time)
-    momentums.failureDetector.record(present: present) { [arrivals] in arrivals.arrival(of: $0).timing == .early }
+    momentums.failureDetector.record(present: present) { [arrivals] in arrivals.wasEarly($0) }
   }
 
   var awaited: QuorumCollector { wait.kind == .momentum ? momentums : gatherModels }

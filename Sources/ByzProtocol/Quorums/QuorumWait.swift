@@ -56,6 +56,8 @@ struct QuorumWait {
     self.share = share
   }
 
+  var graceLength: Duration { .milliseconds(parts.reduce(0, +)) }
+
   private var graceTimer: Timer { .grace(kind, step: step) }
   var retryTimer: Timer { .retry(kind, step: step) }
 

@@ -54,7 +54,7 @@ extension ProtocolConfiguration {
   /// Servers that have nothing to vote on wait as in the paper's protocol.
   var waits: Waits { agreesOnInputs ? agreedWaits : kind == .synchronous ? synchronousWaits : paperWaits }
 
-  /// More momentums improve the aggregate, while the models of honest servers are similar, and get a smaller share.
+  /// Each further momentum strengthens the rule. The models of honest servers are similar, and get a smaller share.
   private var paperWaits: Waits {
     Waits(
       firstModels: .init(fixed: startGraceMilliseconds),

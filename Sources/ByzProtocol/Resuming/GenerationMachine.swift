@@ -141,7 +141,7 @@ public struct GenerationMachine: Machine {
     case .timer(.generation):
       return tick()
     case .timer(.linger) where state.result != nil:
-      let isStalled = stallTimeout.isOver(at: time)
+      let isStalled = stallTimeout.isOver(at: time, grace: machine.progress.grace)
       return completion.endWait(state, knowsOfRestart: knowsOfRestart, isStalled: isStalled, at: time)
         ?? process(event)
     case .reconnected(let peer):
@@ -149,7 +149,7 @@ public struct GenerationMachine: Machine {
     case .convicted(let peer):
       state.convicted.append(peer)
       return process(event)
-    case .saved, .gradient, .left, .ignoresWork, .timer, .overheard:
+    case .saved, .gradient, .left, .timer, .overheard:
       return process(event)
     }
   }
@@ -200,7 +200,7 @@ public struct GenerationMachine: Machine {
   private mutating func resume(from checkpoints: [Checkpoint]) -> [Action] {
     var inherited = state
     inherited.ruleMemory = machine.ruleMemory
-    inherited.interruptedTime = stallTimeout.timeSinceLastStep(at: now, graceShare: configuration.settings.graceShare)
+    inherited.interruptedTime = stallTimeout.timeSinceLastStep(at: now)
     machine = makeMachine(checkpoints, inherited)
     if standing == .restarted { standing = .intact }
     voting = .dormant
@@ -285,7 +285,10 @@ extension GenerationMachine {
       if complaints > configuration.quorums.servers.byzantine { return stallTimeout.isOver(at: now) }
       guard completion.mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) else { return false }
     }
-    return stallTimeout.isOver(at: now) && knowsOfRestart && agreement.hasWorkers
+    guard knowsOfRestart, agreement.hasWorkers else { return false }
+    // If an honest server complains, a quorum of momentums may not help. Restarted servers cannot sign the next model.
+    let hasHonestComplaint = agreement.complaints(at: now) > configuration.quorums.servers.byzantine
+    return stallTimeout.isOver(at: now, grace: hasHonestComplaint ? nil : machine.progress.grace)
   }
 
   /// - Precondition: `voting` is not `dormant`.

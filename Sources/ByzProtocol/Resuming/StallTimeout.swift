@@ -4,12 +4,14 @@
 /// since a restarted server does not know the usual step. It doubles with each generation until the server passes
 /// the highest step that it ever had. So attackers that claim restarts cannot keep a slow step from completing. To the
 /// four steps, T adds what attackers can add to a step and its gather where servers agree on inputs.
+///
+/// A server that has its quorum of momentums has not stalled: it waits for slower workers, or for servers that do.
+/// With a straggler, that takes up to 2 `grace_share` further steps, so its timeout is longer by as much.
 struct StallTimeout {
   private let minimum: Duration
   private let startGrace: Duration
   private let agreementDelay: Duration
-  /// How many usual steps T covers.
-  private let factor: Double
+  private let graceShare: Double
   /// T.
   private var limit: Duration
   private var stepTimes = RecentTimes()
@@ -22,6 +24,8 @@ struct StallTimeout {
   /// When the present wait began.
   private(set) var since = Duration.zero
 
+  /// How many usual steps T covers.
+  private static let usualSteps = 4.0
   /// T of a million times its minimum is as good as infinite.
   private static let maxDoublings = 20
 
@@ -34,7 +38,7 @@ struct StallTimeout {
     minimum = Self.minimum(in: configuration)
     startGrace = .milliseconds(configuration.startGraceMilliseconds)
     agreementDelay = .milliseconds(2 * configuration.maxAgreementDelayMilliseconds)
-    factor = 4 + (configuration.agreesOnInputs ? 2 * configuration.settings.graceShare : 0)
+    graceShare = configuration.settings.graceShare
     limit = max(minimum, agreementDelay)
     self.highestStep = highestStep
   }
@@ -68,18 +72,23 @@ struct StallTimeout {
     restart(at: time)
   }
 
-  /// The time since the last step, as far as a grace period of `graceShare` of it fits into half of T. A longer one
-  /// would let attackers end each new generation, too.
-  func timeSinceLastStep(at time: Duration, graceShare: Double) -> Duration {
-    min(time - (highestStepAt ?? .zero), timeout / 2 / max(0.25, graceShare))
+  /// The time since the last step, as far as a grace period for it fits into half of the timeout. A longer one would
+  /// let attackers prolong each new generation without end.
+  func timeSinceLastStep(at time: Duration) -> Duration {
+    min(time - (highestStepAt ?? .zero), timeoutWithQuorum / 2 / max(0.25, graceShare))
   }
 
   /// T, and in the first step the time for all nodes to start.
   private var timeout: Duration { limit + (highestStep == 0 ? startGrace : .zero) }
 
-  func isOver(at time: Duration) -> Bool { time - since >= timeout }
+  private var timeoutWithQuorum: Duration { timeout * (1 + 2 * graceShare / Self.usualSteps) }
+
+  /// - Parameter grace: the server's own grace period; nil unless it has its quorum.
+  func isOver(at time: Duration, grace: Duration? = nil) -> Bool {
+    time - since >= grace.map { max(timeoutWithQuorum, timeout + $0) } ?? timeout
+  }
 
   private mutating func updateLimit() {
-    limit = max(minimum, (stepTimes.median ?? .zero) * factor + agreementDelay) * (1 << doublings)
+    limit = max(minimum, (stepTimes.median ?? .zero) * Self.usualSteps + agreementDelay) * (1 << doublings)
   }
 }

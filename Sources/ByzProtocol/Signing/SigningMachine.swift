@@ -107,7 +107,7 @@ public struct SigningMachine: Machine {
       let proofs = equivocationDetector.proofs.values.sorted { $0.author < $1.author }
       let messages = proofs.map { Action.send(.statements(.proof, $0.statements), to: [peer]) }
       return process(event, at: time, after: introduce(to: [peer]) + messages + resendFinal(to: peer))
-    case .gradient, .left, .ignoresWork, .timer, .overheard, .convicted, .cannotSign, .saved:
+    case .gradient, .left, .timer, .overheard, .convicted, .cannotSign, .saved:
       return process(event, at: time)
     }
   }

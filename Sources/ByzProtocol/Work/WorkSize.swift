@@ -27,14 +27,4 @@ public struct WorkSize: Hashable, Sendable {
 
   /// The examples of this work, divided by those of `full`.
   public func share(of full: WorkSize) -> Double { Double(batch * localSteps) / Double(full.batch * full.localSteps) }
-
-  /// The smallest share for which `reduced(to:)` gives more work than for `share`; above 1 if that is the full work.
-  func share(after share: Double) -> Double {
-    let work = reduced(to: share)
-    let next =
-      work.localSteps < localSteps
-      ? WorkSize(batch: work.batch, localSteps: work.localSteps + 1)
-      : WorkSize(batch: work.batch + 1, localSteps: localSteps)
-    return next.share(of: self)
-  }
 }

@@ -94,7 +94,7 @@ package struct NodeAccount: Sendable {
     switch event.outcome {
     case .completed, .left: enter(.finished, at: event.time)
     case .interrupted, .stopped: enter(.stopped, at: event.time)
-    case .failed, .diverged, nil: update(.down, at: event.time) { $0.error = $0.error ?? event.error }
+    case .failed, .diverged, .uncertified, nil: update(.down, at: event.time) { $0.error = $0.error ?? event.error }
     }
   }
 

@@ -61,7 +61,7 @@ final class NodeMetrics {
   func write(_ event: MetricsEvent, at seconds: Double, isKept: Bool? = nil) {
     let isKept = isKept ?? keeps(event)
     switch event {
-    case .updated(let step, _, _, _, _), .estimated(let step, _, _, _, _):
+    case .updated(let step, _, _, _, _, _), .estimated(let step, _, _, _, _):
       hasStep = true
       if isKept {
         writeOmitted(at: seconds)
@@ -99,11 +99,10 @@ final class NodeMetrics {
       && Thinning.keeps((step - 1) / training.gatherEvery):
       true
     // Readers learn from a process's first step that it has completed one, and when a new member joined.
-    case .updated(let step, _, _, _, _), .estimated(let step, _, _, _, _): !hasStep || Thinning.keeps(step)
+    case .updated(let step, _, _, _, _, _), .estimated(let step, _, _, _, _): !hasStep || Thinning.keeps(step)
     case .rejected(let step, _, _, _, _), .forged(let step, _, _): Thinning.keeps(step)
     case .evaluated(let step, _, _, _, _): training.keepsEvaluation(of: step)
     case .adopted(let step, _): step == training.steps || isDue("adopted", at: step)
-    case .adapted(let step, _): isDue("adapted", at: step)
     case .nonFinite(let step): isDue("nonfinite", at: step)
     case .fellBack, .repeated, .spent: true
     // Attackers can cause any number of generations.

@@ -34,19 +34,17 @@ package final class NodeRecord {
   private var deviations = WorkerDeviations()
   private var suppressed: SuppressedUpdates
   private var milestones: ArraySlice<Int>
-  /// The fraction of the full work that a worker currently does, and the total work that it has omitted, in steps.
-  private var workShare = 1.0
-  private var omittedWork = 0.0
+  /// The last step whose update had few inputs.
+  private var fewInputsAt: Int?
   /// A worker's fallback counts across restarts, and the counts last written to its metrics file.
   private var fallbacks = Fallbacks()
   private var writtenFallbacks = Fallbacks()
   /// The steps that a server has repeated across restarts, and the count last written to its metrics file.
   private var repeated = RepeatedSteps()
   private var writtenRepeats = 0
-  /// Whether the summary on disk still belongs to a completed run with another digest. A node that is started by
-  /// mistake must not destroy that result. So it stays until the node completes a step, which shows that a quorum has
-  /// the new digest.
-  private var keepsOtherResult = false
+  /// Whether the summary on disk says that the node has completed a run, perhaps with another digest. Neither a restart
+  /// nor a start by mistake may destroy that result. So it stays until the node completes another step.
+  private var keepsResult = false
   /// The trainable part of the initial model; nil once the server's model has changed.
   private var unmovedModel: Vector?
   private var unevaluatedModel: Vector?
@@ -101,9 +99,9 @@ package final class NodeRecord {
     repeated = earlier.processes.repeated
     repeated.reach(earlier.step, isComputed: false)
     writtenRepeats = repeated.count
-    keepsOtherResult = directory.hasResultOfOtherTopology(id, than: topology)
+    keepsResult = directory.resultDigest(of: id, in: topology) != nil
     // This summary belongs to an earlier process.
-    if !keepsOtherResult { unlink(directory.summary(of: id)) }
+    if !keepsResult { unlink(directory.summary(of: id)) }
     write(isContinued ? .continued(at: startedAt) : .started(at: startedAt))
   }
 
@@ -171,7 +169,6 @@ package final class NodeRecord {
   /// Records the restart of a simulated node, with what it had sent before.
   package func noteRestart(after traffic: TrafficCounters) {
     known.restarts += 1
-    workShare = 1
     write(.sent(traffic.sent))
     write(.started(at: clock.time()))
   }
@@ -205,7 +202,6 @@ package final class NodeRecord {
       if step < repeated.highestStep { write(.repeated(repeated)) }
     case .estimated(let step, _, let contributors, let source, _):
       known.step = step + 1
-      omittedWork += 1 - workShare
       countArrivals(contributors)
       if isFirst("source", at: known.step - 1) { known.pulled?[source.rawValue, default: 0] += 1 }
     case .rejected(let step, let server, let refusal):
@@ -213,9 +209,6 @@ package final class NodeRecord {
         known.rejected?["\(server)", default: [:]][refusal.name, default: NodeSummary.Rejections()].add(refusal)
       }
       // A rejection completes no step.
-      return write(report)
-    case .adapted(_, let share):
-      workShare = share
       return write(report)
     case .nonFinite(let step):
       if isFirst("nonfinite", at: step) { fallbacks.nonfinite += 1 }
@@ -225,6 +218,9 @@ package final class NodeRecord {
       return write(report)
     case .inputs(_, .waited(let peer, let milliseconds)):
       known.waited = (known.waited ?? [:]).merging(["\(peer)": Double(milliseconds) / 1000], uniquingKeysWith: +)
+      return
+    case .inputs(let step, .few):
+      fewInputsAt = step + 1
       return
     case .inputs(let step, let event):
       known.agreement?.count(event, at: step)
@@ -257,8 +253,9 @@ package final class NodeRecord {
   private func write(_ report: Report, isKept: Bool? = nil) {
     let hasModel = if case .updated = report { true } else { false }
     let isHeavy = hasModel && topology.model.dimension >= Self.minHeavyDimension
-    queue.perform(isHeavy: isHeavy) { [metrics, seed = topology.seed, seconds = clock.elapsed()] in
-      if let event = MetricsEvent(report, seed: seed) { metrics.write(event, at: seconds, isKept: isKept) }
+    queue.perform(isHeavy: isHeavy) { [metrics, fewInputsAt, seed = topology.seed, seconds = clock.elapsed()] in
+      guard let event = MetricsEvent(report, seed: seed, fewInputsAt: fewInputsAt) else { return }
+      metrics.write(event, at: seconds, isKept: isKept)
     }
   }
 
@@ -284,8 +281,8 @@ package final class NodeRecord {
   }
 
   private func countArrivals(_ contributors: [NodeID]) {
-    if keepsOtherResult { unlink(directory.summary(of: id)) }
-    keepsOtherResult = false
+    if keepsResult { unlink(directory.summary(of: id)) }
+    keepsResult = false
     quorumsUsed += 1
     for peer in contributors { arrivals[peer, default: 0] += 1 }
   }
@@ -329,8 +326,12 @@ package final class NodeRecord {
     known.usage.append(ResourceUsage(at: milestone, cpu: cpu))
   }
 
-  package func finish(
-    _ outcome: Outcome, reason: String?, traffic: TrafficCounters, checkpoints: [Checkpoint] = []
+  /// Writes the node's summary.
+  ///
+  /// - Parameter isServing: whether the node continues, and will call this again.
+  @discardableResult package func finish(
+    _ outcome: Outcome, reason: String?, traffic: TrafficCounters, checkpoints: [Checkpoint] = [],
+    isServing: Bool = false
   ) throws -> NodeSummary {
     try keep(checkpoints, hasCompleted: outcome == .completed, traffic: traffic)
     writeValidation()
@@ -338,11 +339,13 @@ package final class NodeRecord {
     queue.wait()
     metrics.writeOmitted(at: clock.elapsed())
     // If the run is resumed, the counts of this process are read from here.
-    write(.sent(traffic.sent))
-    let summary = summary(outcome, reason: reason, traffic)
-    if keepsOtherResult, ![.completed, .left, .stopped].contains(outcome) { return summary }
+    if !isServing { write(.sent(traffic.sent)) }
+    var summary = summary(outcome, reason: reason, traffic)
+    if isServing { summary.isServing = true }
+    if keepsResult, ![.completed, .left, .stopped].contains(outcome) { return summary }
     // Without a summary, the node counts as lost.
     try directory.makingRoom(for: id, in: topology) { try directory.write(summary, of: id) }
+    keepsResult = isServing
     return summary
   }
 
@@ -369,6 +372,10 @@ package final class NodeRecord {
     var summary = known
     summary.outcome = outcome
     summary.reason = reason
+    // If the last evaluation was interrupted, an earlier one says nothing about the final model.
+    if outcome == .completed, let evaluated = known.evaluatedStep, evaluated != step {
+      summary.take(Evaluation(accuracy: nil, loss: .nan), step: nil)
+    }
     // Steps that are repeated after a restart count again.
     summary.nonfinite = min(fallbacks.nonfinite, topology.training.steps).ifPositive
     summary.unusableExamples = fallbacks.unusableExamples.ifPositive
@@ -376,7 +383,6 @@ package final class NodeRecord {
     if unmovedModel != nil { summary.unmoved = true }
     if quorumsUsed > 0 {
       summary.arrived = shares(arrivals)
-      if omittedWork > 0 { summary.work = 1 - omittedWork / Double(quorumsUsed) }
       if id.role == .server {
         summary.selected = shares(selections)
         summary.weights = weights.means
@@ -397,7 +403,7 @@ package final class NodeRecord {
 }
 
 extension NodeSummary {
-  mutating func take(_ evaluation: Evaluation, step: Int) {
+  mutating func take(_ evaluation: Evaluation, step: Int?) {
     accuracy = evaluation.accuracy.flatMap { $0.isFinite ? $0 : nil }
     if let accuracy { bestAccuracy = max(bestAccuracy ?? 0, accuracy) }
     loss = Bounds.isMetric(evaluation.loss) ? evaluation.loss : nil

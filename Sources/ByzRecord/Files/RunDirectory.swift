@@ -245,9 +245,10 @@ extension RunDirectory {
     access(metrics(of: node), F_OK) == 0 && !hasCompleted(node, in: topology)
   }
 
-  /// Whether `node` has completed the run here.
+  /// Whether `node` has completed the run here. A server that was killed while it served its peers may still be needed.
   public func hasCompleted(_ node: NodeID, in topology: Topology) -> Bool {
-    readSummary(of: node, in: topology)?.outcome == .completed
+    guard let summary = readSummary(of: node, in: topology), summary.outcome == .completed else { return false }
+    return node.role == .worker || summary.isServing != true
   }
 
   /// The absolute form of `path`.

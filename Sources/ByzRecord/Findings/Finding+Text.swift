@@ -9,7 +9,6 @@ extension Finding {
 
   /// What was measured, without a full stop.
   package var sentence: String {
-    func time(_ seconds: Double) -> String { String(format: seconds < 0.01 ? "%.1f ms" : "%.0f ms", 1000 * seconds) }
     switch self {
     case .risenLoss(let data, let initial, let last):
       return "the \(data) loss rose from \(readable(initial)) to \(readable(last))"
@@ -18,9 +17,10 @@ extension Finding {
     case .suppressedTensor(let name, let discarded):
       return "the rule discarded \(percent(discarded)) of some workers' updates of \(name.sanitized), in coordinates "
         + "that few workers change"
-    case .lateWorker(let node, let arrived, let needed, let allowed):
-      let times = needed > 0 ? "; it needs \(time(needed)) for a step, and servers wait for \(time(allowed))" : ""
-      return "\(node) arrived in time in \(percent(arrived)) of the steps\(times)"
+    case .lateWorker(let node, let arrived, let pace):
+      return "\(node) arrived in time in \(percent(arrived)) of the steps\(pace.map { ": \($0.text)" } ?? "")"
+    case .slowWorker(let node, let pace):
+      return "\(node) holds up the run: \(pace.text)"
     case .lateAttacker(let node, let arrived):
       return "the attack of \(node) arrived in time in only \(percent(arrived)) of the steps, so this run does not "
         + "show that the rule withstands it"
@@ -29,6 +29,17 @@ extension Finding {
     case .distantServer(let node, let distance):
       return "the models of \(node) differ from the median model by \(readable(distance, digits: 2)) times its norm"
     }
+  }
+}
+
+extension Finding.Pace {
+  fileprivate var text: String {
+    let settings = [
+      work.map { String(format: "work: %g for it", $0) },
+      graceShare.map { String(format: "quorum.grace_share: %g", $0) },
+    ].compactMap(\.self)
+    return "it needs \(timeText(neededSeconds)) for a step, and the median worker \(timeText(usualSeconds))"
+      + (settings.isEmpty ? "" : "; \(settings.joined(separator: " or ")) would fit")
   }
 }
 
@@ -41,5 +52,15 @@ extension Finding.Influence {
       trainingExamples.map { "reports \($0) examples" },
     ]
     return parts.compactMap(\.self).joined(separator: ", ")
+  }
+}
+
+/// For example `7.1 s`, `12.5 min` or `3.2 h`.
+package func timeText(_ seconds: Double) -> String {
+  switch seconds {
+  case 7_200...: String(format: "%.1f h", seconds / 3_600)
+  case 600...: String(format: "%.1f min", seconds / 60)
+  case ..<0.1: String(format: "%.0f ms", 1_000 * seconds)
+  default: String(format: "%.1f s", seconds)
   }
 }

@@ -17,15 +17,26 @@ public enum Finding: Codable, Equatable, Sendable {
   case noFiniteLoss(data: Dataset, initial: Double)
   /// The rule discarded this share of some workers' updates of a tensor, in coordinates that few workers change.
   case suppressedTensor(name: String, discarded: Double)
-  /// A worker arrived in time in a small share of the steps. The times are what it needs for a step, and how long
-  /// servers wait; 0 if unknown.
-  case lateWorker(node: NodeID, arrived: Double, neededSeconds: Double, allowedSeconds: Double)
+  /// A worker arrived in time in a small share of the steps. It has a `pace` if it needs longer than the others.
+  case lateWorker(node: NodeID, arrived: Double, pace: Pace?)
+  /// A worker needs longer than the others, and the run waits for it.
+  case slowWorker(node: NodeID, pace: Pace)
   /// An injected attack was mostly too late to have an effect.
   case lateAttacker(node: NodeID, arrived: Double)
   /// The rule rarely used a worker's momentums that arrived in time, or gave them little weight.
   case underusedWorker(node: NodeID, own: Influence, usual: Influence)
   /// A server's models were far from the median model. The distance is divided by that model's norm.
   case distantServer(node: NodeID, distance: Double)
+
+  /// How long a worker needs from a model to its momentum, and the settings that would fit that.
+  public struct Pace: Codable, Equatable, Sendable {
+    public var neededSeconds: Double
+    public var usualSeconds: Double
+    /// The `work` with which it would be as fast as the others; nil if it cannot do so little.
+    public var work: Double?
+    /// The `quorum.grace_share` with which servers would wait for it; nil if they do, or cannot.
+    public var graceShare: Double?
+  }
 
   /// How much a worker counted, and how it differs from the others. The optional values are those of
   /// `RunSummary.Node`. They are unknown until the run has ended.
@@ -41,9 +52,17 @@ public enum Finding: Codable, Equatable, Sendable {
   package var node: NodeID? {
     switch self {
     case .risenLoss, .noFiniteLoss, .suppressedTensor: nil
-    case .lateWorker(let node, _, _, _), .lateAttacker(let node, _), .underusedWorker(let node, _, _),
-      .distantServer(let node, _):
+    case .lateWorker(let node, _, _), .slowWorker(let node, _), .lateAttacker(let node, _),
+      .underusedWorker(let node, _, _), .distantServer(let node, _):
       node
+    }
+  }
+
+  /// Whether a worker is late or slow. Users can act on that while the run continues.
+  package var isAboutTime: Bool {
+    switch self {
+    case .lateWorker, .slowWorker: true
+    default: false
     }
   }
 

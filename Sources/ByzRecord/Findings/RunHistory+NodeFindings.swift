@@ -4,19 +4,19 @@ import ByzProtocol
 import ByzTopology
 
 extension RunHistory {
-  /// In fewer steps, the start of a process decides how often an attacker is in time.
+  /// In fewer steps of a longer run, the start of a process decides how often an attacker is in time.
   private static let minAttackSteps = 20
 
   /// The nodes that differ from the others, according to the median of other nodes' observations.
   ///
   /// - Parameter workers: the summaries of the workers; empty while the run is unfinished.
   package func nodeFindings(workers: [RunSummary.Node]) -> [Finding] {
-    distantServers + observations(of: workers).compactMap { lateAttack(in: $0) ?? $0.finding }
+    distantServers + observations(of: workers).compactMap { lateAttack(in: $0) ?? $0.finding(in: topology) }
   }
 
   private func lateAttack(in seen: WorkerObservation) -> Finding? {
-    guard let fault = topology.faults[seen.worker], fault.needsArrival, seen.steps >= Self.minAttackSteps,
-      seen.arrived < fault.addressedShare / 2
+    guard let fault = topology.faults[seen.worker], fault.needsArrival,
+      seen.steps >= min(Self.minAttackSteps, topology.training.steps), seen.arrived < fault.addressedShare / 2
     else { return nil }
     return .lateAttacker(node: seen.worker, arrived: seen.arrived)
   }
@@ -35,12 +35,9 @@ extension RunHistory {
     }
     return topology.quorums.workerIDs.enumerated().compactMap { position, worker -> WorkerObservation? in
       guard let share = shares[position] else { return nil }
-      let joinedAt = nodes[worker]?.joinedAt ?? 0
-      let times: [[NodeHistory.StepTime]] = honestServers.map { server in
-        server.history.times.values.compactMap { $0.key >= joinedAt ? $0.value[position] : nil }
-      }
-      func seconds(_ time: (NodeHistory.StepTime) -> Double) -> Double {
-        median(of: times.compactMap { median(of: $0.map(time)) }) ?? 0
+      let counts = honestServers.compactMap { $0.history.counts[worker] }.filter { $0.steps >= MomentumCounts.minSteps }
+      func seconds(_ microseconds: (MomentumCounts) -> Int) -> Double {
+        Double(counts.map(microseconds).upperMedian ?? 0) / 1e6
       }
       let name = worker.description
       let summary = summaries.first { $0.id == name }
@@ -49,8 +46,8 @@ extension RunHistory {
         deviation: summary?.deviation, trainingExamples: summary?.trainingExamples)
       return WorkerObservation(
         worker: worker, steps: share.steps, arrived: share.arrived, usualArrived: usualArrived,
-        neededSeconds: seconds(\.needed), allowedSeconds: seconds(\.allowed), own: own, usual: usual,
-        workerCount: known.count)
+        neededSeconds: seconds(\.neededMicroseconds), usualSeconds: seconds(\.medianNeededMicroseconds), own: own,
+        usual: usual, workerCount: known.count)
     }
   }
 

@@ -1,5 +1,7 @@
 import ByzMetrics
 import ByzProtocol
+import ByzTopology
+import Foundation
 
 /// What servers have observed of a worker in some steps. Summaries, reports and the worker's own log all decide here
 /// whether that is a finding.
@@ -9,15 +11,18 @@ struct WorkerObservation {
   /// The share of `steps` in which its momentum arrived in time, and that of the median worker.
   let arrived: Double
   let usualArrived: Double
+  /// The seconds from a model to its momentum, and those of the median worker; 0 if unknown.
   let neededSeconds: Double
-  let allowedSeconds: Double
+  let usualSeconds: Double
   let own: Finding.Influence
   let usual: Finding.Influence
   /// The number of workers among which its deviation was measured.
   var workerCount = 1
 
-  /// After fewer steps, a short pause of a worker would look like a fault.
+  /// After fewer steps, chance or a short pause of a worker would look like a fault.
   private static let minSteps = 50
+  /// A busy host causes shorter delays than this, in seconds.
+  private static let minDelay = 0.25
   /// With equal data, chance leads below this share of the usual weight only if the model has very few parameters.
   private static let minWeight = 0.4
   /// With equal data, the least used worker stays below this `Deviation.distance`.
@@ -25,12 +30,35 @@ struct WorkerObservation {
   /// Below this share of the usual use, a worker is named whatever its deviation is. Equal data rarely lead so low.
   private static let minUse = 0.01
 
-  /// Nil if the worker counts about as much as the others.
-  var finding: Finding? {
-    if steps >= Self.minSteps, Self.isFar(arrived, below: usualArrived, in: Double(steps)) {
-      return .lateWorker(node: worker, arrived: arrived, neededSeconds: neededSeconds, allowedSeconds: allowedSeconds)
+  /// Nil if the worker counts about as much as the others, and is about as fast.
+  func finding(in topology: Topology) -> Finding? {
+    guard steps >= MomentumCounts.minSteps else { return nil }
+    let pace = neededSeconds >= 1.25 * usualSeconds && usualSeconds > 0 ? pace(in: topology) : nil
+    if isLate(in: topology) { return .lateWorker(node: worker, arrived: arrived, pace: pace) }
+    if isLeftOut || hasLowWeight { return .underusedWorker(node: worker, own: own, usual: usual) }
+    return neededSeconds - usualSeconds < Self.minDelay ? nil : pace.map { .slowWorker(node: worker, pace: $0) }
+  }
+
+  /// A few steps are enough if they are long, or if they are the whole run.
+  private func isLate(in topology: Topology) -> Bool {
+    if steps >= Self.minSteps { return Self.isFar(arrived, below: usualArrived, in: Double(steps)) }
+    let isTelling = steps == topology.training.steps || max(neededSeconds, usualSeconds) >= Self.minDelay
+    return isTelling && arrived < usualArrived / 2
+  }
+
+  private func pace(in topology: Topology) -> Finding.Pace {
+    var pace = Finding.Pace(neededSeconds: neededSeconds, usualSeconds: usualSeconds)
+    let slowdown = neededSeconds / usualSeconds
+    let full = GradientPlan(topology.training, on: topology.model).full
+    let work = ((topology.nodes[worker]?.workShare ?? 1) / slowdown * 100).rounded() / 100
+    if work > 0, topology.training.privacy == nil, full.reduced(to: work).share(of: full) <= work + 0.01 {
+      pace.work = work
     }
-    return isLeftOut || hasLowWeight ? .underusedWorker(node: worker, own: own, usual: usual) : nil
+    // With a margin of a tenth.
+    let share = (1.1 * slowdown - 1).rounded(.up)
+    let isAwaited = topology.isSynchronous || slowdown < 1 + topology.settings.graceShare
+    if !isAwaited, share <= ProtocolSettings.maxGraceShare { pace.graceShare = share }
+    return pace
   }
 
   private var hasLowWeight: Bool {
@@ -42,7 +70,7 @@ struct WorkerObservation {
     let isRare = Self.isFar(own.used, below: usual.used, in: Double(steps) * arrived)
     if isRare, steps >= Self.minSteps, own.used < Self.minUse * usual.used { return true }
     guard let deviation = own.deviation else { return isRare && own.used == 0 }
-    // An app's few rounds are not enough for `isFar`.
+    // A few rounds are not enough for `isFar`.
     let isUnused = own.used == 0 && usual.used > 0.5 && steps > 2
     // A worker is part of the median, so even pure noise has about this cosine.
     let noiseCosine = 0.8 / Double(workerCount).squareRoot()
@@ -59,16 +87,18 @@ struct WorkerObservation {
 
 extension MomentumCounts {
   /// The finding for the steps between two counts that servers have sent to `worker`; `start` must have fewer steps.
-  package func finding(about worker: NodeID, since start: MomentumCounts) -> Finding? {
+  package func finding(about worker: NodeID, since start: MomentumCounts = MomentumCounts(), in topology: Topology)
+    -> Finding?
+  {
     func added(_ count: KeyPath<MomentumCounts, Int>) -> Double {
       Double(max(0, self[keyPath: count] - start[keyPath: count]))
     }
     // A worker does not learn how often others arrive. But most of them do in each step, since they form the quorum.
     return WorkerObservation(
       worker: worker, steps: steps - start.steps, arrived: added(\.inTime) / added(\.steps), usualArrived: 1,
-      neededSeconds: Double(neededMicroseconds) / 1e6, allowedSeconds: Double(allowedMicroseconds) / 1e6,
+      neededSeconds: Double(neededMicroseconds) / 1e6, usualSeconds: Double(medianNeededMicroseconds) / 1e6,
       own: Finding.Influence(used: added(\.used) / max(1, added(\.inTime))),
       usual: Finding.Influence(used: added(\.medianUsed) / added(\.steps))
-    ).finding
+    ).finding(in: topology)
   }
 }

@@ -61,6 +61,12 @@ extension RunHistory {
     }
   }
 
+  /// The number of steps in which a robust rule had fewer than 3 f_w + 1 momentums: the median of the honest servers.
+  package var stepsWithFewInputs: Int {
+    guard topology.maxLiars(of: .worker) > 0 else { return 0 }
+    return honestServers.map { $0.history.tallies.values.values.reduce(0) { $0 + $1.fewInputs } }.upperMedian ?? 0
+  }
+
   /// What all servers have told one site's own `worker`. That site has the reports of only its own servers.
   private func countedShare(of worker: NodeID) -> MomentumShare? {
     guard site != nil, let counts = directory.readSummary(of: worker, in: topology)?.momentums, counts.steps > 0 else {

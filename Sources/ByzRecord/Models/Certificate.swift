@@ -103,6 +103,16 @@ extension RunDirectory {
     return candidates.max { $0.signatures.count < $1.signatures.count }
   }
 
+  /// Whether the signatures here are a certificate of any model.
+  package func hasCertificate(in topology: Topology) -> Bool {
+    let signed = presentNodes.flatMap { finalSignatures(of: $0, in: topology) }
+    return Dictionary(grouping: signed, by: \.statement.hash).values.contains { matching in
+      Self.certificates(from: matching, nil, in: topology).contains {
+        $0.signatures.count >= topology.quorums.certificateSize
+      }
+    }
+  }
+
   /// Divides signatures of one hash by their generation and precision.
   private static func certificates(from matching: [SignedStatement], _ terms: SignedTerms?, in topology: Topology)
     -> [Certificate]

@@ -26,11 +26,50 @@ extension RunDirectory {
     removeFiles(of: .finalModel, worker, in: topology, keeping: [step])
   }
 
-  /// Whether a running `worker` may be busy with the final model. Of a worker on another host, only the validations
-  /// are here.
-  package func mayValidateFinalModel(_ worker: NodeID, in topology: Topology) -> Bool {
-    let training = topology.training
-    if steps(of: .finalModel, worker, in: topology).contains(training.steps) { return true }
-    return lastValidation(of: worker, in: topology).map { training.steps - $0.step <= training.evaluateEvery } ?? false
+  /// What this directory has of the final model.
+  ///
+  /// - Parameters:
+  ///   - nodeOutcomes: those of its own nodes.
+  ///   - isSimulated: whether the nodes had no real keys.
+  package func finalModel(given nodeOutcomes: [NodeID: NodeOutcome], in topology: Topology, isSimulated: Bool = false)
+    -> FinalModel
+  {
+    let holders = nodeOutcomes.filter { $0.value.state == .completed || $0.value.hasSavedFinalModel }.keys
+    // A synchronous run may continue with fewer servers than can outvote the Byzantine ones.
+    let needed = min(topology.modelsNeeded, topology.quorums.servers.quorum)
+    let isSaved = site == nil ? holders.count { $0.role == .server } >= needed : !holders.isEmpty
+    guard topology.givesCertificate, !isSimulated else { return isSaved ? .complete : .missing }
+    if hasCertificate(in: topology), site == nil || isOwnModelCertified(in: topology) { return .complete }
+    return isSaved ? .uncertified : .missing
   }
+
+  /// Whether the model that a site would export is the one with a certificate.
+  private func isOwnModelCertified(in topology: Topology) -> Bool {
+    let nodes = ownNodes(in: topology)
+    guard nodes.contains(where: { hasFinalModel(of: $0, in: topology) }),
+      let model = try? lastModel(of: nodes, in: topology), model.step == topology.training.steps,
+      let certificate = certificate(ofModel: topology.exportedHash(of: model.parameters), in: topology)
+    else { return false }
+    return certificate.signatures.count >= topology.quorums.certificateSize
+  }
+
+  func hasFinalModel(of node: NodeID, in topology: Topology) -> Bool {
+    (try? open(path(of: node.role == .server ? .checkpoint : .finalModel, node, step: topology.training.steps))) != nil
+  }
+}
+
+/// How far a run has come with its final model. This is the one definition of a completed run, and nothing that happens
+/// to nodes later changes it.
+package enum FinalModel {
+  case missing
+  /// The model is saved, and lacks its certificate.
+  case uncertified
+  /// The model has its certificate or, in a run that gives none, enough servers have saved it for an export. A site
+  /// needs the model itself, too.
+  case complete
+}
+
+extension Topology {
+  /// Whether the servers vote, and have the keys to sign their final model.
+  package var givesCertificate: Bool { agreesOnInputs && security == .curve }
 }

@@ -63,9 +63,13 @@ extension RunDirectory {
   /// - Throws: if no step has enough models to outvote the Byzantine servers.
   public func medianModel(in topology: Topology) throws -> MedianModel {
     let files = modelFiles([.checkpoint], in: topology)
+    let every = topology.settings.checkpointEvery
     var problems = [
-      "\(path): no step has models of \(topology.modelsNeeded) servers, the fewest that can outvote "
-        + "\(topology.quorums.servers.byzantine) Byzantine"
+      files.isEmpty
+        ? "\(path) has no model yet: servers save one \(every > 0 ? "after step \(every)" : "at the end") "
+          + "(checkpoint.every: \(every)), and when they are stopped"
+        : "\(path): no step has models of \(topology.modelsNeeded) servers, the fewest that can outvote "
+          + "\(topology.quorums.servers.byzantine) Byzantine"
     ]
     for step in files.keys.sorted(by: >) {
       if let model = medianModel(of: step, files, in: topology, problems: &problems) { return model }

@@ -39,7 +39,7 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
       disputed += 1
       fetched += vectors
     case .requested(let models): requested += models
-    case .sentHash, .waited: break
+    case .few, .sentHash, .waited: break
     case .gaveUp: failed += 1
     case .missedDeadline(let server): lateVotes["\(server)", default: LateVotes()].count += 1
     case .lateVote(let server, let milliseconds):
@@ -103,7 +103,8 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
 
   /// From this share of failures on, a run warns.
   private static let maxFailures = 0.05
-  /// A setting is advised only for what has happened so often. One absence can have several effects.
+  /// A setting is advised only for what has happened so often, or in a quarter of a short run's steps. One absence can
+  /// have several effects.
   private static let minRecurrences = 5
   private static let maxShownClearings = 5
 
@@ -170,7 +171,7 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
     let hasFailed =
       Double(counts.failed) > Self.maxFailures * Double(steps)
       || Double(comparedSteps - equalSteps) > Self.maxFailures * Double(comparedSteps)
-    let minLateVotes = max(Double(Self.minRecurrences), Self.maxFailures * Double(steps))
+    let minLateVotes = max(Double(min(Self.minRecurrences, max(2, steps / 4))), Self.maxFailures * Double(steps))
     let oftenLate = counts.lateVotes.filter { name, votes in
       // If the server was away, its longest delay measures that absence, and not its link.
       guard let server = NodeID(name), topology.faults[server] == nil, incidents.absences[server] == nil else {

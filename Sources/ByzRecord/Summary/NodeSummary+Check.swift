@@ -53,7 +53,6 @@ extension NodeSummary {
       ("its momentums", momentums?.isPossible(in: topology.training.steps) ?? true),
       ("its agreements", agreement?.isPossible(in: topology) ?? true),
       ("its waits", (waited ?? [:]).allSatisfy { ids.contains($0.key) && 0...1e10 ~= $0.value }),
-      ("its work", 0...1 ~= work ?? 1),
       ("its forgeries", forged.map { steps.contains($0.overheard) && steps.contains($0.estimated) } ?? true),
       ("its non-finite gradients", steps.contains(nonfinite ?? 0)),
       ("its examples", [trainingExamples ?? 0, unusableExamples ?? 0].allSatisfy(Bounds.isCount)),

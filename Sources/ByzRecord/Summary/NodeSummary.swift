@@ -4,8 +4,10 @@ import ByzSystem
 
 /// How a run, or a node's part in it, ended.
 public enum Outcome: String, Codable, Sendable {
-  /// It reached the last step.
+  /// A run has its final model, with a certificate if its servers vote (`FinalModel`). A node has that model.
   case completed
+  /// Of a run: its final model can be exported, but lacks the certificate.
+  case uncertified
   /// It did not reach the last step.
   case failed
   /// A server's model, or most gradients of a worker, became non-finite.
@@ -58,6 +60,8 @@ public struct NodeSummary: Codable, Sendable {
   /// Nil for an honest node.
   public var fault: String?
   public var outcome: Outcome
+  /// True if the node had its result, and was still serving its peers.
+  public var isServing: Bool?
   /// Why it did not complete, in a sentence.
   public var reason: String?
   /// A server's number of updates, or a worker's number of momentums, including skipped steps.
@@ -98,8 +102,6 @@ public struct NodeSummary: Codable, Sendable {
   public var waited: [String: Double]?
   /// Workers only: what became of its momentums since the run's start; the median of its servers' counts.
   public var momentums: MomentumCounts?
-  /// Workers only: its mean share of the full work of a step; nil if it always did all.
-  public var work: Double?
   /// Only for workers with a fault that forges from honest momentums.
   public var forged: Forgeries?
   /// Workers only: the number of steps with a non-finite loss or gradient; nil for none.
@@ -152,6 +154,7 @@ extension Outcome {
   public var exitStatus: Int32 {
     switch self {
     case .completed, .left: ExitStatus.completed
+    case .uncertified: ExitStatus.uncertified
     case .stopped: ExitStatus.stopped
     case .failed, .diverged: ExitStatus.failed
     case .interrupted: ExitStatus.interrupted

@@ -39,6 +39,8 @@ package struct NodeOutcome: Hashable, Sendable {
   package var isUnmoved = false
   /// Whether the node has made its last step. It can still be lost, but no other node waits for it.
   package var hasMadeAllSteps = false
+  /// Whether its directory has the model of the last step, whatever happened to the node afterwards.
+  package var hasSavedFinalModel = false
 
   package init(_ state: State, restarts: Int = 0, hasFailed: Bool = false) {
     self.state = state
@@ -48,7 +50,7 @@ package struct NodeOutcome: Hashable, Sendable {
 
   fileprivate var hasLeft: Bool { if case .left = state { true } else { false } }
   fileprivate var isStopped: Bool { if case .stopped = state { true } else { false } }
-  fileprivate var isGone: Bool { if case .lost = state { true } else { isDiverged } }
+  package var isGone: Bool { if case .lost = state { true } else { isDiverged } }
   fileprivate var isDiverged: Bool { if case .diverged = state { true } else { false } }
   fileprivate var isInterrupted: Bool { if case .interrupted = state { true } else { state == .running } }
 
@@ -58,7 +60,7 @@ package struct NodeOutcome: Hashable, Sendable {
     case .completed, .left: false
     case .diverged: outcome != .diverged
     // Runs do not wait for faulty nodes.
-    case .interrupted, .stopped, .running: outcome == .completed && isHonest
+    case .interrupted, .stopped, .running: [.completed, .uncertified].contains(outcome) && isHonest
     case .lost: true
     }
   }
@@ -72,7 +74,7 @@ package struct NodeOutcome: Hashable, Sendable {
   }
 }
 
-/// How a run ended, determined from the outcomes of its nodes.
+/// How a run ended. Its `FinalModel` decides whether it is completed, and else the outcomes of its nodes say why not.
 ///
 /// No single node is believed, since its host may be Byzantine: of each role, as many nodes as may be Byzantine can
 /// claim anything. But if the function of the user's own attack raises an error, the run fails, since it did not test
@@ -88,10 +90,16 @@ package struct RunResult: Equatable {
     "the model never moved: its trained parameters are those of step 0; check that the learning rate is above 0, that "
     + "the loss depends on them, and that the optimizer has them and skips no steps"
 
+  private static let uncertifiedSentence =
+    "too few servers have signed the final model for a certificate; byzsgd export writes it without one"
+
   /// - Parameters:
   ///   - nodeOutcomes: the outcome of each node. Missing nodes count as lost, and running ones as interrupted.
   ///   - violations: violated invariants, in sentences.
-  package init(_ nodeOutcomes: [NodeID: NodeOutcome], violations: [String] = [], in topology: Topology) {
+  package init(
+    _ nodeOutcomes: [NodeID: NodeOutcome], finalModel: FinalModel = .missing, violations: [String] = [],
+    in topology: Topology
+  ) {
     let ids = topology.quorums.nodeIDs
     let nodeOutcomes = Dictionary(uniqueKeysWithValues: ids.map { ($0, nodeOutcomes[$0] ?? NodeOutcome(.lost(nil))) })
     func isHonest(_ id: NodeID) -> Bool { topology.faults[id] == nil }
@@ -105,17 +113,12 @@ package struct RunResult: Equatable {
       nodeOutcomes[id]?.hasFailed == true && topology.faults[id]?.parts.contains { CustomFunction($0) != nil } == true
     }
     let diverged = weakQuorums { isHonest($0) && $1.isDiverged }.flatMap(\.nodes)
-    /// The nodes of those weak quorums that the run cannot do without.
-    func indispensable(_ isCounted: (NodeID, NodeOutcome) -> Bool) -> [NodeID] {
-      weakQuorums(isCounted).map(\.nodes).filter { !topology.tolerance(of: $0).mayCrash }.flatMap(\.self)
-    }
-    let unfinished = indispensable { isHonest($0) && $1.state != .completed && !$1.hasLeft }
     let left = ids.filter { nodeOutcomes[$0]?.hasLeft == true }
     let stopped = weakQuorums { $1.isStopped }.flatMap(\.nodes)
     let absent = left.count + topology.quorums.workerIDs.count { nodeOutcomes[$0]?.isGone == true }
     let hasReachedEnd = !weakQuorums { $1.state == .completed }.isEmpty
     let isDeserted = !left.isEmpty && absent > topology.quorums.spareWorkers && !hasReachedEnd
-    var gone = indispensable { $1.isGone }
+    var gone = weakQuorums { $1.isGone }.map(\.nodes).filter { !topology.tolerance(of: $0).mayCrash }.flatMap(\.self)
     if gone.isEmpty, left.isEmpty, !hasReachedEnd {
       // A single server may need more than n - f workers. Their claims can end a run that their silence would stall.
       let awaited = nodeOutcomes.filter { $0.value.isGone && !$0.value.hasMadeAllSteps }.keys
@@ -124,12 +127,17 @@ package struct RunResult: Equatable {
     if !withoutAttack.isEmpty {
       outcome = .failed
       reasons = sentences(withoutAttack)
-    } else if !diverged.isEmpty {
+    } else if !diverged.isEmpty, finalModel == .missing {
       outcome = .diverged
       reasons = Array(sentences(diverged).prefix(1))
     } else if !violations.isEmpty {
       outcome = .failed
       reasons = violations
+    } else if finalModel != .missing {
+      let isUnmoved = !weakQuorums { isHonest($0) && $1.isUnmoved }.isEmpty
+      outcome = isUnmoved ? .failed : finalModel == .complete ? .completed : .uncertified
+      let failedAtEnd = ids.filter { nodeOutcomes[$0].map { $0.hasFailed && $0.hasMadeAllSteps } ?? false }
+      reasons = Self.sentences(about: finalModel, isUnmoved: isUnmoved) + sentences(left + failedAtEnd)
     } else if !gone.isEmpty {
       outcome = .failed
       reasons = topology.lossSentences(about: gone) + sentences(gone)
@@ -138,31 +146,24 @@ package struct RunResult: Equatable {
       reasons =
         sentences(left) + sentences(stopped).prefix(1)
         + ["too few workers remain; the run can be exported (byzsgd export) and resumed (byzsgd resume)"]
-    } else if !unfinished.isEmpty || !nodeOutcomes.contains(where: { isHonest($0.key) && $0.value.state == .completed })
-    {
+    } else {
       let interrupted = ids.filter { isHonest($0) && nodeOutcomes[$0]?.isInterrupted == true }
       outcome = interrupted.isEmpty ? .failed : .interrupted
-      reasons = interrupted.isEmpty ? ["no honest node reached the end"] : Array(sentences(interrupted).prefix(1))
-    } else if !weakQuorums({ isHonest($0) && $1.state == .completed && $1.isUnmoved }).isEmpty {
-      outcome = .failed
-      reasons = [Self.unmovedSentence]
-    } else {
-      outcome = .completed
-      reasons = sentences(left)
+      reasons = interrupted.isEmpty ? ["too few servers have the final model"] : Array(sentences(interrupted).prefix(1))
     }
     self.nodeOutcomes = nodeOutcomes
     let outcome = outcome
     lost = Set(nodeOutcomes.filter { $0.value.isLost(after: outcome, isHonest: isHonest($0.key)) }.keys)
   }
 
-  /// The result of an unfinished run; nil while it depends on running nodes.
-  package static func early(_ nodeOutcomes: [NodeID: NodeOutcome], in topology: Topology) -> RunResult? {
-    let result = RunResult(nodeOutcomes, in: topology)
-    switch result.outcome {
-    case .diverged, .failed: return result
-    case .completed, .interrupted, .left, .stopped:
-      return nodeOutcomes.contains { topology.faults[$0.key] == nil && $0.value.state == .running } ? nil : result
-    }
+  /// Whether the nodes that still run can change nothing about this result.
+  package func isFinal(in topology: Topology) -> Bool {
+    [.diverged, .failed].contains(outcome)
+      || !nodeOutcomes.contains { topology.faults[$0.key] == nil && $0.value.state == .running }
+  }
+
+  private static func sentences(about finalModel: FinalModel, isUnmoved: Bool) -> [String] {
+    isUnmoved ? [unmovedSentence] : finalModel == .uncertified ? [uncertifiedSentence] : []
   }
 
   /// A sentence for each different reason for which `nodes` have ended.
@@ -180,17 +181,12 @@ package struct RunResult: Equatable {
 
 extension RunResult {
   /// How a run ended for a site, which believes its own nodes and sees no others.
-  ///
-  /// It is completed if one of the site's workers has completed it. The servers decide for a site that has no worker,
-  /// or whose workers have left on purpose.
-  package init(ofSite nodeOutcomes: [NodeID: NodeOutcome]) {
+  package init(ofSite nodeOutcomes: [NodeID: NodeOutcome], finalModel: FinalModel = .missing) {
     let all = nodeOutcomes.values
-    let workers = nodeOutcomes.filter { $0.key.role == .worker && !$0.value.hasLeft }
-    let isCompleted = (workers.isEmpty ? all : workers.values).contains { $0.state == .completed }
-    let isUnmoved = all.contains { $0.state == .completed && $0.isUnmoved }
+    let isUnmoved = finalModel != .missing && all.contains(where: \.isUnmoved)
     let outcome: Outcome =
-      if isCompleted {
-        isUnmoved ? .failed : .completed
+      if finalModel != .missing {
+        isUnmoved ? .failed : finalModel == .complete ? .completed : .uncertified
       } else if all.contains(where: \.isDiverged) {
         .diverged
       } else if all.contains(where: \.isStopped) || all.allSatisfy(\.hasLeft) {
@@ -201,16 +197,16 @@ extension RunResult {
     self.outcome = outcome
     self.nodeOutcomes = nodeOutcomes
     reasons =
-      Self.sentences(about: nodeOutcomes.keys.sorted(), nodeOutcomes) + (isUnmoved ? [Self.unmovedSentence] : [])
+      Self.sentences(about: nodeOutcomes.keys.sorted(), nodeOutcomes)
+      + Self.sentences(about: finalModel, isUnmoved: isUnmoved)
     lost = Set(nodeOutcomes.filter { $0.value.isLost(after: outcome, isHonest: true) }.keys)
   }
 
-  /// A site's result of an unfinished run; nil while one of its nodes runs, since the other sites may need that node.
+  /// Whether a site's result is final. It is not while one of its nodes runs, since the other sites may need that node.
   /// If all of the site's servers have diverged, its workers would wait in vain.
-  package static func early(ofSite nodeOutcomes: [NodeID: NodeOutcome]) -> RunResult? {
+  package static func isFinal(ofSite nodeOutcomes: [NodeID: NodeOutcome]) -> Bool {
     let servers = nodeOutcomes.filter { $0.key.role == .server }.values
     let hasDiverged = !servers.isEmpty && servers.allSatisfy(\.isDiverged)
-    let isRunning = nodeOutcomes.values.contains { $0.state == .running }
-    return isRunning && !hasDiverged ? nil : RunResult(ofSite: nodeOutcomes)
+    return hasDiverged || !nodeOutcomes.values.contains { $0.state == .running }
   }
 }

@@ -35,12 +35,10 @@ public struct RunSummary: Codable, Sendable {
     /// Synchronous runs only: steps by source of the model, and rejected models by server and reason.
     public var pulled: [String: Int]?
     public var rejected: [String: [String: NodeSummary.Rejections]]?
-    /// The mean fraction of a step's full work that it did; nil if it never reduced its work.
-    public var work: Double?
     /// Its last evaluation of the global model on its own data.
     public var validation: Validation?
     /// The worker's long-term weight in the aggregation rule, from 0 to 1; nil if the rule has no such weights. Each
-    /// server averages it over every eighth step, and this is the median over the honest servers.
+    /// server averages it over a sample of the steps, and this is the median over the honest servers.
     public var weight: Double?
     /// How a worker's momentums differ from the others' in the steps sampled for `weight`; nil if it had none there.
     public var deviation: Deviation?
@@ -95,12 +93,16 @@ public struct RunSummary: Codable, Sendable {
   public var modelSpread: Double?
   /// Statistics of the agreement on inputs; nil if it is off.
   public var agreement: AgreementSummary? = nil
+  /// The number of steps in which the rule had fewer than 3 f_w + 1 momentums; nil for none.
+  public var stepsWithFewInputs: Int? = nil
   /// For each node, the seconds that servers waited for it after most others had answered; nil if they never did.
   public var waited: [String: Double]? = nil
   public var servers: [Node]
   public var workers: [Node]
   /// Nodes that did not reach the end.
   public var lost: [String]
+  /// Nodes that lacked the final model when the run was completed, and may still get it; nil for none.
+  public var late: [String]? = nil
   /// The nodes proven to have equivocated; nil if vectors are not signed.
   public var convicted: [Conviction]? = nil
   /// What restarts have cost the run; nil if it has neither begun a new generation nor repeated a step.
@@ -144,21 +146,26 @@ extension RunDirectory {
   /// - Parameters:
   ///   - launchedAt: when the nodes were started, by the clock of their summaries; nil if unknown.
   ///   - outages: the periods in which the launcher could not reach hosts.
+  ///   - late: nodes that still run, and have no result yet.
   ///   - violations: violated invariants, in sentences.
   ///   - traceDigest: the hash of a simulated run's events.
   ///   - realSeconds: the wall-clock duration of a simulated run.
   ///   - convicted: the nodes that equivocated in a simulated run, which has no real signatures.
   package func summarize(
-    _ topology: Topology, launchedAt: Double? = nil, outages: [Outage] = [], violations: [String] = [],
-    traceDigest: String? = nil,
-    realSeconds: Double? = nil, convicted: [Conviction]? = nil
+    _ topology: Topology, launchedAt: Double? = nil, outages: [Outage] = [], late: [NodeID] = [],
+    violations: [String] = [], traceDigest: String? = nil, realSeconds: Double? = nil, convicted: [Conviction]? = nil
   ) throws -> RunSummary {
     let nodeOutcomes = Dictionary(
       uniqueKeysWithValues: ownNodes(in: topology).map { ($0, nodeOutcome(of: $0, in: topology)) })
+    let finalModel = finalModel(given: nodeOutcomes, in: topology, isSimulated: traceDigest != nil)
     let result =
-      site != nil ? RunResult(ofSite: nodeOutcomes) : RunResult(nodeOutcomes, violations: violations, in: topology)
+      site != nil
+      ? RunResult(ofSite: nodeOutcomes, finalModel: finalModel)
+      : RunResult(nodeOutcomes, finalModel: finalModel, violations: violations, in: topology)
     var summary = SummaryBuilder(topology: topology, directory: self, launchedAt: launchedAt, result: result).build()
     summary.outages = outages.isEmpty ? nil : outages
+    summary.late = late.isEmpty ? nil : late.map(\.description)
+    summary.lost.removeAll(where: late.map(\.description).contains)
     summary.site = site
     summary.classes = topology.classNames.isEmpty ? nil : topology.classNames
     summary.traceDigest = traceDigest
@@ -200,6 +207,7 @@ extension RunDirectory {
         nodeExit == .stopped ? .interrupted(nil) : .lost(error ?? nodeExit.map { "it \($0)" }),
         restarts: metrics.processes.restarts)
       outcome.hasMadeAllSteps = metrics.step == topology.training.steps
+      outcome.hasSavedFinalModel = hasFinalModel(of: node, in: topology)
       return outcome
     }
     let state: NodeOutcome.State =
@@ -210,13 +218,16 @@ extension RunDirectory {
       case .interrupted: .interrupted(summary.reason)
       case .left: .left(summary.reason)
       case .stopped: .stopped(summary.reason)
-      case .failed: .lost(summary.reason)
+      case .failed, .uncertified: .lost(summary.reason)
       }
     var outcome = NodeOutcome(state, restarts: summary.restarts, hasFailed: summary.outcome == .failed)
     outcome.isUnmoved = node.role == .server && summary.unmoved == true
     outcome.hasMadeAllSteps = summary.step == topology.training.steps
+    outcome.hasSavedFinalModel = hasFinalModel(of: node, in: topology)
     return outcome
   }
+
+  package func hasSummary(of node: NodeID) -> Bool { access(summary(of: node), F_OK) == 0 }
 
   /// How the process of `node` exited; nil if it was not supervised, or is running again after a restart.
   package func readExit(of node: NodeID) -> NodeExit? {
@@ -301,7 +312,8 @@ struct SummaryBuilder {
       secondsToFirstStep: launchedAt.flatMap { start in firstSteps(of: servers).max().map { $0 - start } },
       accuracy: median(of: servers.compactMap(\.accuracy)),
       bestAccuracy: median(of: servers.compactMap(\.bestAccuracy)), loss: median(of: servers.compactMap(\.loss)),
-      metrics: metrics(of: servers), modelSpread: modelSpread, agreement: agreement, waited: waits(of: servers),
+      metrics: metrics(of: servers), modelSpread: modelSpread, agreement: agreement,
+      stepsWithFewInputs: history.stepsWithFewInputs.ifPositive, waited: waits(of: servers),
       servers: serverNodes.filter(isOwn), workers: workerNodes.filter(isOwn),
       lost: result.lost.sorted().map(\.description), recovery: recovery,
       incidents: incidents.isEmpty ? nil : Self.lastOfEachNode(in: incidents),
@@ -360,7 +372,7 @@ struct SummaryBuilder {
       unusableExamples: summary?.unusableExamples ?? fallbacks?.unusableExamples.ifPositive,
       resets: summary?.resets ?? fallbacks?.resets.ifPositive, epsilon: history.nodes[id]?.spending.last?.epsilon,
       pulled: summary?.pulled,
-      rejected: summary?.rejected, work: summary?.work,
+      rejected: summary?.rejected,
       validation: id.role == .worker ? directory.lastValidation(of: id, in: topology) : nil)
   }
 
@@ -409,7 +421,7 @@ struct SummaryBuilder {
 }
 
 extension RunDirectory {
-  /// The median duration of a step of `nodes`, which have ended, in milliseconds; at most an hour.
+  /// The median duration of a step of `nodes`, which have their results, in milliseconds; at most an hour.
   package func stepMilliseconds(of nodes: [NodeID], in topology: Topology) -> Int {
     let times = nodes.compactMap { node -> Double? in
       guard let summary = readSummary(of: node, in: topology), let first = summary.firstStep,
@@ -422,9 +434,14 @@ extension RunDirectory {
 
   /// Whether the summary of `node` says that it has completed a run with another digest.
   func hasResultOfOtherTopology(_ node: NodeID, than topology: Topology) -> Bool {
+    resultDigest(of: node, in: topology).map { $0 != topology.digestText } ?? false
+  }
+
+  /// The digest of the run that `node` has completed according to its summary; nil if it has completed none.
+  func resultDigest(of node: NodeID, in topology: Topology) -> String? {
     guard let data = read(summary(of: node), atMost: NodeFile.summary.limit(in: topology)),
-      let summary = try? JSON.value(NodeSummary.self, in: data)
-    else { return false }
-    return summary.outcome == .completed && summary.topologyDigest != topology.digestText
+      let summary = try? JSON.value(NodeSummary.self, in: data), summary.outcome == .completed
+    else { return nil }
+    return summary.topologyDigest
   }
 }

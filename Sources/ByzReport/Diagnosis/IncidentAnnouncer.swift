@@ -17,7 +17,6 @@ struct IncidentAnnouncer {
   /// After so many incidents of a topic, only the 16th, the 32nd and so on are announced: an attacker can cause any
   /// number.
   private static let maxRepeats = 8
-  private static let relapseSeconds = 60.0
 
   /// Marks `incidents` as known.
   mutating func skip(_ incidents: [Period]) {
@@ -53,8 +52,8 @@ struct IncidentAnnouncer {
     let count = counts[topic, default: 0] + 1
     counts[topic] = count
     if count > Self.maxRepeats { return count.nonzeroBitCount == 1 }
-    // A node that cannot start fails in the same way again and again.
-    guard count > 1, let previous, previous.error != nil, previous.error == incident.error else { return true }
-    return incident.start - previous.end >= Self.relapseSeconds
+    // A node that fails again for the same cause may name another step or size.
+    guard count > 1, let error = incident.error, let earlier = previous?.error else { return true }
+    return error.filter { !$0.isNumber } != earlier.filter { !$0.isNumber }
   }
 }

@@ -41,6 +41,7 @@ struct RunOverview {
       ("Servers", "\(quorums.servers.count), of which \(run.topology.maxLiars(of: .server)) may be Byzantine"),
       ("Workers", "\(quorums.workers.count), of which \(run.topology.maxLiars(of: .worker)) may be Byzantine"),
       ("Lost nodes", "\(nodeRanges(run.summary?.lost.compactMap { NodeID($0) } ?? []))"),
+      ("Missing inputs", "\(run.topology.fewInputsSentence(in: run.stepsWithFewInputs, of: run.step) ?? "")"),
       ("Outcome", "\(run.summary?.outcomeText ?? "")"),
       ("Last measured", "\(run.summary?.metricTexts.joined(separator: ", ") ?? "")"),
       ("Agreement", "\(run.summary?.agreementLines.joined(separator: "; ") ?? "")"),
@@ -73,6 +74,7 @@ extension RunSummary {
     case .completed:
       if let accuracy { return String(format: "the model is right on %.1f %% of the test examples", 100 * accuracy) }
       return loss.map { "the model has a test loss of \(readable($0))" } ?? "the run has reached its last step"
+    case .uncertified: return "the final model has no certificate"
     case .interrupted: return "the run was interrupted at step \(steps)"
     case .stopped, .left: return "the run stopped at step \(steps)"
     case .failed, .diverged: return "the run \(outcome.rawValue) at step \(steps)"

@@ -22,6 +22,9 @@ package struct RunProgress {
   private var hasShownCaveat = false
   /// The step at which a site was told that it may have missed the end.
   private var advisedStep: Int?
+  /// The workers that have been named as late or slow.
+  private var namedWorkers: Set<NodeID> = []
+  private var stepsWithFewInputs = 0
   /// What the launcher knows of its nodes; nil in a simulation, whose nodes record no events.
   package var sight: Sight?
 
@@ -65,8 +68,30 @@ package struct RunProgress {
   }
 
   private mutating func diagnose() -> [String] {
-    guard let sight else { return [] }
     let start = nanoseconds(of: CLOCK_THREAD_CPUTIME_ID)
+    let messages = incidentNews() + (step < total ? workerNews() : [])
+    let cost = (nanoseconds(of: CLOCK_THREAD_CPUTIME_ID) - start) / 1_000_000
+    nextDiagnosis = MonotonicTime(milliseconds: updated.milliseconds + Self.diagnosisShare * cost)
+    return messages
+  }
+
+  /// Names each late or slow worker once, and the first steps with few inputs. The summary has the whole run's.
+  private mutating func workerNews() -> [String] {
+    var messages: [String] = []
+    for finding in run.nodeFindings(workers: []) where finding.isAboutTime {
+      guard let worker = finding.node, run.topology.faults[worker] == nil else { continue }
+      if namedWorkers.insert(worker).inserted { messages.append("step \(step): \(finding.sentence)") }
+    }
+    let isFirst = stepsWithFewInputs == 0
+    stepsWithFewInputs = run.stepsWithFewInputs
+    if isFirst, let sentence = run.topology.fewInputsSentence(in: stepsWithFewInputs, of: step) {
+      messages.append(sentence)
+    }
+    return messages
+  }
+
+  private mutating func incidentNews() -> [String] {
+    guard let sight else { return [] }
     let diagnosis = run.diagnosis(with: sight)
     self.diagnosis = diagnosis
     var messages = announcer.news(in: diagnosis.incidents)
@@ -79,15 +104,11 @@ package struct RunProgress {
       advisedStep = step
       messages.append(Topology.adviceAfterMissedEnd)
     }
-    let cost = (nanoseconds(of: CLOCK_THREAD_CPUTIME_ID) - start) / 1_000_000
-    nextDiagnosis = MonotonicTime(milliseconds: updated.milliseconds + Self.diagnosisShare * cost)
     return messages
   }
 
   /// The median of the honest servers' steps, so that lost or fast servers don't matter.
   package var step: Int { run.step }
-
-  package var finished: Set<NodeID> { Set(run.honestServers.filter { $0.history.step >= total }.map(\.id)) }
 
   private var total: Int { run.topology.training.steps }
 
@@ -121,9 +142,10 @@ package struct RunProgress {
     if let last = run.evaluations(\.accuracy).last {
       parts.append(String(format: "accuracy %.4f at %d", last.value, last.step))
     }
-    if let text = diagnosis?.holdUp {
-      // A terminal cuts off the end of a long line.
-      parts = [parts[0], text]
+    if let diagnosis, let text = diagnosis.holdUp {
+      // A terminal cuts off the end of a long line. The error of a node that keeps failing was announced once.
+      let hasFailingNodes = diagnosis.openIncidents.contains { $0.state == .restarting && $0.error != nil }
+      parts = [parts[0], hasFailingNodes ? "waiting for nodes that failed; byzsgd status shows them" : text]
     } else if step == 0 {
       parts.append(startingText)
     } else if step == total {
@@ -135,6 +157,7 @@ package struct RunProgress {
       parts.append(speedText(1 / stepSeconds))
       parts.append(String(format: "%.0f s left", Double(total - step) * stepSeconds - spentOnStep))
     }
+    if stepsWithFewInputs > 0, step < total { parts.append("few inputs in \(stepsWithFewInputs) steps") }
     return (run.site.map { "\($0.shown()): " } ?? "") + parts.joined(separator: "  ")
   }
 

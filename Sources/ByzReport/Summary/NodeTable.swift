@@ -20,7 +20,7 @@ struct NodeTable {
   private static let minFaultWidth = 8
 
   private enum State {
-    case finished, unfinished, lost
+    case finished, late, unfinished, lost
   }
 
   /// What the nodes of one row have in common.
@@ -52,10 +52,11 @@ struct NodeTable {
     let usualUsed = median(of: nodes.compactMap(\.selected)) ?? 0
     let usualOnTime = median(of: nodes.compactMap(\.arrived)) ?? 0
     func kind(of node: RunSummary.Node) -> Kind {
-      let hasFinished = summary.outcome == .completed && node.step >= summary.steps
+      let hasFinished = [.completed, .uncertified].contains(summary.outcome) && node.step >= summary.steps
+      let isLate = summary.late?.contains(node.id) == true
       return Kind(
         fault: node.fault,
-        state: lost.contains(node.id) ? .lost : hasFinished ? .finished : .unfinished,
+        state: lost.contains(node.id) ? .lost : isLate ? .late : hasFinished ? .finished : .unfinished,
         hasRestarted: node.restarts > 0,
         isRarelyUsed: (node.selected ?? 0) < usualUsed / 2,
         isOftenLate: (node.arrived ?? 0) < usualOnTime / 2)
@@ -83,6 +84,7 @@ struct NodeTable {
     let state =
       switch row.kind.state {
       case .finished: "finished"
+      case .late: "late, at \(step)"
       case .unfinished: "ended at \(step)"
       case .lost: "lost at \(step)"
       }

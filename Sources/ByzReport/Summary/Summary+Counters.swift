@@ -29,9 +29,7 @@ extension RunSummary.Node {
     let admission = arrived.map {
       isServer ? "its models were in \(percent($0)) of the workers' quorums" : "arrived in time in \(percent($0))"
     }
-    let reduction = work.map { "did \(percent($0)) of the work" }
-    return [selected.map { "used in \(percent($0)) of the steps" }, admission, reduction, forged?.text].compactMap(
-      \.self)
+    return [selected.map { "used in \(percent($0)) of the steps" }, admission, forged?.text].compactMap(\.self)
   }
 
   /// For example `worker-2 rejected 31 models of server-4: 31 Lipschitz (1.8 times the bound on average)`.

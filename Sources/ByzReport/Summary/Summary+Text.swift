@@ -28,8 +28,9 @@ extension RunSummary {
     if let site { lines.append("  \(viewSentence(of: site))") }
     lines += reasons.limited(to: Self.maxEntries).map { "  \($0)" }
     lines += [""] + NodeTable(summary: self).lines(width: Self.width) + [""]
-    lines += incidentLines(in: topology)
+    lines += incidentLines
     if let line = topology.flatMap(acceptedAttackersLine) { lines.append(line) }
+    if let line = topology?.fewInputsSentence(in: stepsWithFewInputs ?? 0, of: steps) { lines.append(line) }
     if let topology { lines += RoundResults(of: topology, in: directory).updated().lines }
     lines += validationLines + outageLines + recoveryLines
     lines += convictionLines
@@ -192,21 +193,14 @@ extension RunSummary {
     return [heading] + TextTable(rows).lines
   }
 
-  /// Whether `reasons` say why `node` has ended. Those of a whole run omit the losses that it tolerates.
-  private func hasReason(for node: NodeID, in topology: Topology?) -> Bool {
-    if site != nil { return true }
-    let lostOfRole = lost.compactMap { NodeID($0) }.filter { $0.role == node.role }
-    guard lostOfRole.contains(node) else { return outcome == .diverged }
-    return outcome == .failed && topology?.tolerance(of: lostOfRole).mayCrash == false
-  }
-
-  private func incidentLines(in topology: Topology?) -> [String] {
+  private var incidentLines: [String] {
     let own = Set((servers + workers).map(\.id))
     let foreign = (incidents ?? []).map(\.node).filter { !own.contains("\($0)") }
     let shown = (incidents ?? []).map { original in
       var incident = original
       // The summary begins with the errors that have ended the run.
-      if incident.state == .down, incident.isOpen, incident.error != nil, hasReason(for: incident.node, in: topology) {
+      let beginning = incident.error?.sanitized.prefix(80)
+      if incident.state == .down, incident.isOpen, let beginning, reasons.contains(where: { $0.contains(beginning) }) {
         incident.error = nil
         // The run may have ended before the process did.
         incident.exit = incident.exit ?? "failed"
@@ -231,6 +225,15 @@ extension RunSummary {
   }
 }
 
+extension Topology {
+  /// Says that the rule had few inputs in `count` of the run's `steps` so far; nil if it never had.
+  func fewInputsSentence(in count: Int, of steps: Int) -> String? {
+    guard count > 0 else { return nil }
+    return "the rule had fewer than 3f + 1 = \(3 * quorums.workers.byzantine + 1) momentums in \(count) of "
+      + "\(max(count, steps)) steps, which reduces the protection"
+  }
+}
+
 func viewSentence(of site: String) -> String {
   "This is the view of the site \(site.shown()): it shows only what that site's own nodes have seen."
 }
@@ -244,16 +247,6 @@ extension Validation {
     let lowest = lowestRecall.map { ClassRecall.name(of: $0.label) }
     let shown = metrics.filter { lowest == nil || $0.key == lowest || !ClassRecall.isName($0.key) }
     return Evaluation.texts(accuracy: accuracy, loss: loss, metrics: shown, naming: classes).joined(separator: ", ")
-  }
-}
-
-/// For example `7.1 s`, `12.5 min` or `3.2 h`.
-private func timeText(_ seconds: Double) -> String {
-  switch seconds {
-  case 7_200...: String(format: "%.1f h", seconds / 3_600)
-  case 600...: String(format: "%.1f min", seconds / 60)
-  case ..<0.1: String(format: "%.0f ms", 1_000 * seconds)
-  default: String(format: "%.1f s", seconds)
   }
 }
 

@@ -10,8 +10,16 @@ extension TopologyReport {
   /// How many nodes of each role may crash, and how many may lie.
   public var tolerance: String {
     let timing = topology.isSynchronous ? ["if honest messages arrive within quorum.delta_ms"] : []
-    return (["tolerated nodes that attack or fail:", line(of: .server), line(of: .worker)] + timing)
+    return (["tolerated nodes that attack or fail:", line(of: .server), line(of: .worker)] + absences + timing)
       .joined(separator: "\n  ")
+  }
+
+  /// How many workers may be late or down while the rule keeps 3 f_w + 1 inputs.
+  private var absences: [String] {
+    let workers = topology.quorums.workers
+    let needed = 3 * workers.byzantine + 1
+    guard topology.maxLiars(of: .worker) > 0, workers.quorum < needed else { return [] }
+    return ["workers that may be late or down without reducing the protection: \(max(0, workers.count - needed))"]
   }
 
   private func line(of role: Role) -> String {

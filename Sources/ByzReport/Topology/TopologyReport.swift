@@ -128,8 +128,8 @@ public struct TopologyReport {
         honest servers hold the same model while their votes take at most half of Delta = \(delta) ms (\(origin)),
           and none of them restarts or falls more than \(topology.settings.retainedSteps) steps behind \
       (quorum.retained_steps)
-        attackers can add \(configuration.maxAgreementDelayMilliseconds) ms to each step and gather, and about \
-      twice a step's usual time
+        attackers can add \(configuration.maxAgreementDelayMilliseconds) ms to each step and gather, besides the \
+      grace period
       """
   }
 
@@ -217,22 +217,19 @@ public struct TopologyReport {
     var lines: [String] = []
     if !topology.isSynchronous, workers.quorum < workers.count {
       let share = settings.graceShare
+      let isLimited = settings.graceMilliseconds < ProtocolSettings.maxGraceMilliseconds
+      let limit = isLimited ? ", and at most \(settings.graceMilliseconds) ms more" : ""
       lines = [
-        "after its quorum, a server waits \(short(100 * share)) % longer (quorum.grace_share), at most "
-          + "\(settings.graceMilliseconds) ms",
-        "workers that use up this time, Byzantine or not, can cost \(short(100 * share / (1 + share))) % of the "
-          + "steps per second, and more by beginning steps late" + (topology.agreesOnInputs ? " or by disputes" : ""),
-        topology.protocolConfiguration.adaptsWork
-          ? "up to \(workers.count - workers.quorum) slower workers compute less until they arrive in time, if steps "
-            + "take at least \(settings.adaptAboveMilliseconds) ms"
-          : "slower workers do not count, since "
-            + (topology.training.privacy == nil ? "quorum.adapt_above_ms is 0" : "the run is private"),
+        "a server waits for them until the step has taken \(short(1 + share)) times as long as its quorum needed "
+          + "(quorum.grace_share: \(short(share)))\(limit)",
+        "workers that use up this time, Byzantine or not, slow the run down as much, and more by beginning steps late"
+          + (topology.agreesOnInputs ? " or by disputes" : ""),
       ]
     }
     for worker in topology.quorums.workerIDs {
       guard let share = topology.nodes[worker]?.workShare else { continue }
       let full = GradientPlan(topology.training, on: topology.model).full
-      lines.append("\(worker) does at most \(short(100 * full.reduced(to: share).share(of: full))) % of the work")
+      lines.append("\(worker) does \(short(100 * full.reduced(to: share).share(of: full))) % of the work")
     }
     return lines.isEmpty ? nil : (["slow workers:"] + lines).joined(separator: "\n  ")
   }
@@ -388,8 +385,9 @@ extension TopologyReport {
     return """
       training: \(length)\(topology.isDescribed ? " of \(topology.model.trainedText)" : "")
         aggregation: \(topology.aggregation)
-        cooldown: \(cooldown)
-        gather_every: \(training.gatherEvery), balance: \(training.balance.rawValue)\(publicExamples ?? "")
+        \(schedule)
+        intervals in steps: \(intervals)
+        balance: \(training.balance.rawValue)\(publicExamples ?? "")
         protocol: \(protocolSummary)
         privacy: \(privacy ?? "none; any server can recover training examples")
       """
@@ -402,11 +400,28 @@ extension TopologyReport {
     return "\(topology.protocolKind); nothing is signed or voted on, and \(risk)"
   }
 
-  private var cooldown: String {
-    if topology.leftToProgram.contains(.cooldown) { return "half of the run, unless the program has its own optimizer" }
-    if topology.model.hasOwnOptimizer { return "left to the program's own optimizer" }
-    let gradients = topology.training.cooldownSteps
-    return gradients == 0 ? "none" : "the last \(gradients) of \(topology.training.gradientCount) gradients"
+  private var intervals: String {
+    guard topology.knowsSteps || !topology.isFlowerApp else { return "by default a fiftieth of the rounds, at least 1" }
+    let settings = topology.settings
+    let parts = [
+      settings.checkpointEvery > 0 ? "checkpoints \(settings.checkpointEvery)" : "no checkpoints",
+      "evaluations \(topology.training.evaluateEvery)",
+      servers.count > 1 ? "gathers \(topology.training.gatherEvery)" : nil,
+      topology.agreesOnInputs ? "comparisons of memories \(settings.memoryCheckEvery)" : nil,
+    ]
+    return parts.compactMap(\.self).joined(separator: ", ")
+  }
+
+  private var schedule: String {
+    let training = topology.training
+    if topology.leftToProgram.contains(.cooldown) {
+      return "cooldown: half of the run, unless the program has its own optimizer"
+    }
+    if topology.model.hasOwnOptimizer {
+      return "outer learning rate: \(training.learningRate.initial); the program's own optimizer has the inner one"
+    }
+    let gradients = training.cooldownSteps
+    return "cooldown: " + (gradients == 0 ? "none" : "the last \(gradients) of \(training.gradientCount) gradients")
   }
 
   private var briefCosts: String? {

@@ -212,8 +212,6 @@ extension Checker {
       advance(number, to: step + 1)
     // The worker continues with another model, or with its previous momentum.
     case .rejected, .nonFinite: break
-    case .adapted(let step, let share):
-      if !(share > 0 && share <= 1) { self.report(.consistency, number, "does \(share) of the work at step \(step)") }
     // Only faulty nodes report this.
     case .forged: break
     case .inputs(let step, .sentHash(of: let model)):

@@ -13,7 +13,7 @@ struct HonestNoise {
   }
 
   private let isHonest: (NodeID) -> Bool
-  private let lastStep: Int
+  private let training: TrainingParameters
   private let trained: Range<Int>
   /// False if workers check models, since they may then reject the model of their first gradient.
   private let usesFirstGradient: Bool
@@ -22,7 +22,7 @@ struct HonestNoise {
 
   init(in topology: Topology) {
     trained = 0..<topology.model.dimension - topology.model.statistics
-    lastStep = topology.training.steps
+    training = topology.training
     isHonest = { topology.faults[$0] == nil }
     usesFirstGradient = !topology.isSynchronous
   }
@@ -30,11 +30,11 @@ struct HonestNoise {
   mutating func note(_ event: TraceEvent) {
     switch event.what {
     case .event(.gradient(let step, draw: 0, let gradient, _))
-    where usesFirstGradient && Report.includesNoise(of: step + 1, in: lastStep) && isHonest(event.node):
+    where usesFirstGradient && Report.includesNoise(of: step + 1, in: training) && isHonest(event.node):
       guard steps[step + 1, default: Step()].haveComputed.insert(event.node).inserted else { return }
       steps[step + 1]?.gradients.add(gradient.part(trained))
     case .sent(.vector(.momentum, let step, let momentum), _)
-    where Report.includesNoise(of: step + 1, in: lastStep) && isHonest(event.node):
+    where Report.includesNoise(of: step + 1, in: training) && isHonest(event.node):
       // Nodes send a momentum again on request, and compute it again after a restart.
       guard steps[step + 1, default: Step()].haveSent.insert(event.node).inserted else { return }
       steps[step + 1]?.momentums.add(momentum.part(trained))

@@ -31,13 +31,11 @@ extension Topology {
     let allowance = settings.graceShare * fastestGradient
     let neededGrace = allowance + Double(configuration.maxAgreementDelayMilliseconds)
     guard neededGrace <= Double(settings.graceMilliseconds) else { return [] }
-    let prompt = honestWorkers.filter { worker in
+    return honestWorkers.filter { worker in
       let latency = schedule.delay.upperBound + (schedule.slow[worker] ?? 0)
       let isHeardAtStart = 2 * latency <= Double(settings.startGraceMilliseconds)
       return isHeardAtStart && gradient(of: worker) + 4 * latency <= fastestGradient + allowance
     }
-    // A slow worker that reduces its work can become the fastest.
-    return configuration.adaptsWork && prompt != honestWorkers ? [] : prompt
   }
 
   private var honestWorkers: [NodeID] { quorums.workerIDs.filter { faults[$0] == nil } }

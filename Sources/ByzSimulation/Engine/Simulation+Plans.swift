@@ -123,14 +123,17 @@ extension Simulation {
   }
 
   /// The time without progress after which a run has stalled.
-  static func quietTime(_ network: SimulatedNetwork, _ configuration: ProtocolConfiguration) -> VirtualTime {
+  static func quietTime(_ network: SimulatedNetwork, _ configuration: ProtocolConfiguration, after planEnd: VirtualTime)
+    -> VirtualTime
+  {
     let settings = configuration.settings
     let vectors = 4 * configuration.settings.retainedSteps * configuration.quorums.nodeIDs.count
     let retryPause = Double(configuration.hooks.maxRetryFactor * settings.retryMilliseconds)
     let round = network.maxDelay(bytes: 4 * configuration.dimension, vectors: vectors) + retryPause
-    // A synchronous run waits for Delta several times in a step.
+    // A planned failure may have delayed the quorum. A synchronous run waits for Delta several times in a step.
+    let longestGrace = Int((1 + settings.graceShare) * (40 * round + 1000 * planEnd.seconds))
     let grace =
-      configuration.isSynchronous ? 20 * settings.deltaMilliseconds : settings.graceMilliseconds
+      configuration.isSynchronous ? 20 * settings.deltaMilliseconds : min(longestGrace, settings.graceMilliseconds)
     // Servers can give up one after the other, in a step and in its gather.
     let agreeing = 2 * configuration.quorums.servers.count * configuration.agreementTimeoutMilliseconds
     return VirtualTime(milliseconds: 40 * round + Double(grace + agreeing))

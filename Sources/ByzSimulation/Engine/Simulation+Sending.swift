@@ -35,12 +35,8 @@ extension Simulation {
     if isHonest[sender], duplicateDetector?.isDuplicate(envelope, from: sender, to: receiver) == true {
       checker.report(.uniqueness, sender, "sent \(roster.id(receiver)) a vector again while it was in flight")
     }
-    // These reports do not influence a run without slow workers, so they must not influence later random numbers.
-    let previous: SeededGenerator? =
-      switch message {
-      case .counts, .arrival: network.generator
-      default: nil
-      }
+    // Counts do not influence a run, so they must not influence later random numbers.
+    let previous: SeededGenerator? = if case .counts = message { network.generator } else { nil }
     defer { if let previous { network.generator = previous } }
     let claimed = !isHonest[sender] && network.uniform() < Self.falseClaims ? network.drawNode() : sender
     let delivery = Delivery(

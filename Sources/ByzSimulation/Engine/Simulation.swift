@@ -164,8 +164,8 @@ public final class Simulation {
     checker = Checker(
       configuration, isHonest: isHonest, initialParameters: try InitialModel(of: topology).parameters(),
       holdsDelta: Self.holdsDelta(topology))
-    quietTime = Self.quietTime(network, configuration)
     planEnd = Self.planEnd(topology.schedule, configuration.settings)
+    quietTime = Self.quietTime(network, configuration, after: planEnd)
     recovery = RecoveryChecker(
       configuration, isHonest: isHonest, settlingTime: Self.settlingTime(network, configuration), quietTime: quietTime,
       planEnd: planEnd)
@@ -387,7 +387,7 @@ public final class Simulation {
       if case .adopted = report, isHonest[node] { catchUps += 1 }
       if isHonest[node] { equivocations?.used(report, by: node) }
       switch report {
-      case .counted, .adapted, .inputs: return
+      case .counted, .inputs: return
       default: break
       }
       // A worker reaches the last step only with the final model.
@@ -486,7 +486,7 @@ extension Report {
     switch self {
     case .updated(let step, _, _, _, _), .adopted(let step, _, _), .resumed(let step, _): step
     case .estimated(let step, _, _, _, _), .forged(let step, _, _): step + 1
-    case .rejected(let step, _, _), .nonFinite(let step), .counted(let step, _), .adapted(let step, _): step
+    case .rejected(let step, _, _), .nonFinite(let step), .counted(let step, _): step
     case .inputs(let step, _): step
     }
   }

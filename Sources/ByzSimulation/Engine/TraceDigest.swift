@@ -84,7 +84,7 @@ extension TraceDigest {
       add(6)
       add(peer)
     // The trace event `convicted` covers this.
-    case .event(.convicted), .event(.ignoresWork): break
+    case .event(.convicted): break
     case .event(.overheard(let message, let sender)): add(12, message, sender)
     case .sent(let message, let receivers):
       for receiver in receivers { add(7, message, receiver) }
@@ -137,9 +137,6 @@ extension TraceDigest {
       add(counts)
     case .ping(let step): add(60 << 32 | step)
     case .pong(let step): add(61 << 32 | step)
-    case .arrival(let arrival):
-      add(27 << 32)
-      add(arrival.bits)
     case .left(let step): add(26 << 32 | step)
     case .done: add(16 << 32)
     }
@@ -195,7 +192,6 @@ extension TraceDigest {
     case .forged(_, let samples, let areOverheard):
       add(samples)
       add(areOverheard ? 1 : 0)
-    case .adapted(_, let share): add(share.bitPattern)
     case .nonFinite: add(2)
     case .inputs: add(3)
     case .counted(_, let counts):

@@ -41,7 +41,6 @@ extension TraceEvent.What: CustomStringConvertible {
     case .reported(.updated(let step, let parameters, let contributors, let selected, _)):
       "reaches step \(step) with \(contributors.text), selected \(selected.text): \(parameters)"
     case .reported(.resumed(let step, let parameters)): "resumes from step \(step): \(parameters)"
-    case .event(.ignoresWork): "cannot reduce its work"
     case .event(.left(let step)): "ends its training loop before step \(step)"
     case .notified(let notice): "\(notice)"
     case .reported(.adopted(let step, let parameters, let contributors)):
@@ -54,7 +53,6 @@ extension TraceEvent.What: CustomStringConvertible {
       "rejects the model \(step) of \(server): \(refusal.text)"
     case .reported(.forged(let step, let samples, let areOverheard)):
       "forges momentum \(step) from \(samples) " + (areOverheard ? "honest momentums" : "estimates")
-    case .reported(.adapted(let step, let share)): "does \(share) of the work from step \(step) on"
     case .reported(.nonFinite(let step)): "has a non-finite loss or gradient at step \(step)"
     case .reported(.inputs(let step, let report)): "reports of its inputs in step \(step): \(report)"
     case .reported(.counted(let step, let counts)):
@@ -92,7 +90,6 @@ extension Message {
     case .counts(let counts): "counts: \(counts.inTime) momentums in time in \(counts.steps) steps"
     case .ping(let step): "ping \(step)"
     case .pong(let step): "pong \(step)"
-    case .arrival(let arrival): "arrival: \(arrival.timing)"
     case .left(let step): "left \(step)"
     case .done: "done"
     }

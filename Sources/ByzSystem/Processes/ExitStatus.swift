@@ -15,6 +15,8 @@ public enum ExitStatus {
   public static let requirementUndecided: Int32 = 6
   /// `verify` has found a valid certificate, but also tensors that it does not cover.
   public static let partlyCertified: Int32 = 7
+  /// The run has its final model, but too few servers have signed it.
+  public static let uncertified: Int32 = 8
   /// Wrong usage, or a topology that cannot be run.
   public static let usage: Int32 = 64
   /// A node whose fault is `crash`.

@@ -133,8 +133,7 @@ extension NodePlacement {
       section[.bus].report("only servers have a bus; leave it out")
     }
     let work = section[.work]
-    for field in [work, section[.processes], section[.nodeConfig], section[.stepLimit]]
-    where role == .server && field.value != nil {
+    for field in [work, section[.processes], section[.nodeConfig]] where role == .server && field.value != nil {
       field.report("only workers compute gradients; leave it out")
     }
     self.init(

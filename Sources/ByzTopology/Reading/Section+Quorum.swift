@@ -3,16 +3,15 @@ import ByzProtocol
 
 struct QuorumValues {
   let section: Section<String>
-  private var settings: ProtocolSettings
-  private let statesCheckpointEvery: Bool
+  let checkpoints: Section<String>
+  private(set) var settings: ProtocolSettings
 
   init(_ field: Field, checkpoint: Field, in kind: ProtocolKind) {
     settings = ProtocolSettings(kind: kind)
     section = Section(field, known: ["servers", "workers"] + ProtocolSettings.fields.map(\.key))
     ProtocolSettings.fields.read(section, into: &settings)
     let fields = ProtocolSettings.checkpointFields
-    let checkpoints = Section<String>(checkpoint, known: fields.map(\.key))
-    statesCheckpointEvery = checkpoints["every"].value != nil
+    checkpoints = Section(checkpoint, known: fields.map(\.key))
     fields.read(checkpoints, into: &settings)
   }
 
@@ -24,15 +23,6 @@ struct QuorumValues {
       servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine),
       serverQuorum: given("servers"), workerQuorum: given("workers"), in: settings.kind
     ).numbered(servers: servers.indices, workers: workers.indices)
-  }
-
-  /// The settings with the defaults that depend on `training`.
-  func settings(for training: TrainingParameters) -> ProtocolSettings {
-    var settings = settings
-    if let privacy = training.privacy, !statesCheckpointEvery {
-      settings.checkpointEvery = min(settings.checkpointEvery, privacy.checkpointInterval(steps: training.steps))
-    }
-    return settings
   }
 
   /// Reports violated inequalities, each at the field that it is about.

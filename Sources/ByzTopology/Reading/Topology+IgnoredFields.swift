@@ -22,19 +22,17 @@ extension Topology {
       idle(["quorum.memory_check_every"], if: !agreesOnInputs, "the run's servers do not vote on inputs; leave it out"),
       idle(
         [
-          "training.learning_rate", "training.local_learning_rate", "training.warmup_steps", "training.cooldown_steps",
-          "training.gradient_clip", "training.weight_decay",
+          "training.local_learning_rate", "training.warmup_steps", "training.cooldown_steps", "training.gradient_clip",
+          "training.weight_decay",
         ], if: model.hasOwnOptimizer, "the program has an optimizer of its own; set it there"),
       idle(
-        ["quorum.grace_share", "quorum.adapt_above_ms"], if: isSynchronous,
-        "a synchronous run waits for slow workers up to Delta; leave it out"),
-      idle(["quorum.adapt_above_ms"], if: training.privacy != nil, "private workers do all their work; leave it out"),
+        ["quorum.grace_share"], if: isSynchronous, "a synchronous run waits for workers up to Delta; leave it out"),
       idle(["training.batch"], if: model.loop.drawsOwnBatches, "the program makes its own batches"),
       idle(
         ["training.local_learning_rate"], if: training.localSteps == 1 && !model.hasOwnOptimizer,
         "runs with one local step use training.learning_rate; leave it out"),
       idle(
-        ["training.gather_every"], if: servers.count == 1 && !isSynchronous && !isFlowerApp,
+        ["training.gather_every"], if: servers.count == 1 && !isSynchronous,
         "a single server does not gather; leave it out"),
       idle(
         ["quorum.retained_steps"], if: retainedSteps > settings.retainedSteps,
@@ -49,7 +47,9 @@ extension Topology {
     let ofTraining = TrainingParameters.fields.changes(in: training, from: TrainingParameters()).map {
       "training.\($0)"
     }
-    let ofQuorum = ProtocolSettings.fields.changes(in: settings, from: ProtocolSettings()).map { "quorum.\($0)" }
+    let ofQuorum = ProtocolSettings.fields.changes(in: settings, from: ProtocolSettings(kind: protocolKind)).map {
+      "quorum.\($0)"
+    }
     let workers = quorums.workerIDs.compactMap { nodes[$0] }
     // If a worker has no host, its address says where it runs.
     let ofWorkers = [

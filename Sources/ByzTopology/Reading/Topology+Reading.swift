@@ -64,7 +64,6 @@ extension Topology {
 
   /// Reads a topology from its tree. `path` resolves relative paths.
   init(_ tree: Tree, file path: String) throws(TopologyError) {
-    let tree = tree.withDefaultsOfFlowerApp
     let problems = Problems { Topology.fieldPaths }
     let file = TopologyFile(path: path)
     let root = Section<TopologyKey>(Field(path: "", origin: .line(1, of: path), value: tree, problems: problems))
@@ -113,36 +112,23 @@ extension Topology {
     try problems.throwIfAny()
     self.init(
       name: name, seed: UInt64(seed), model: model.workload, training: training.parameters, quorums: quorums,
-      settings: quorum.settings(for: training.parameters), security: chosenSecurity,
+      settings: quorum.settings, security: chosenSecurity,
       nodes: Dictionary(uniqueKeysWithValues: listing.map { ($0.id, $0.placement) }), faults: faults.specifications,
       schedule: schedule.schedule, rule: training.rule)
     self.initialModel = initialModel
     self.launch = launch
     self.runID = runID
-    let canEquivocate = protocolKind == .paper && quorums.servers.byzantine > 0
-    if training.section["gather_every"].value == nil, canEquivocate {
-      self.training.gatherEvery = TrainingParameters.protectiveGatherInterval
+    leftToProgram = Set(ProgramDefault.allCases).filter { field in
+      let section =
+        field == .checkpointEvery ? quorum.checkpoints : field == .memoryCheckEvery ? quorum.section : training.section
+      return section[field.rawValue].value == nil
     }
-    leftToProgram = Set(ProgramDefault.allCases.filter { training.section[$0.rawValue].value == nil })
+    setDefaultIntervals()
     self = computing(with: self.model(of: nil))
     if let problem = privacyProblem { training.section["privacy"].report(problem) }
     if let problem = filterProblem { root[.protocol].report(problem) }
     if let problem = balanceProblem { training.section[balanceKey].report(problem) }
     try problems.throwIfAny()
-  }
-}
-
-extension Tree {
-  /// A Flower app has few rounds, and each is long. So none should be lost, or pass without a record or a gather.
-  fileprivate var withDefaultsOfFlowerApp: Tree {
-    guard holds(["model", "flower"]) else { return self }
-    var tree = self
-    for path in [["training", "evaluate_every"], ["training", "gather_every"], ["checkpoint", "every"]] {
-      if holds(path[...]) { continue }
-      // A section that is no mapping is reported when it is read.
-      try? tree.set(path[...], to: Tree(content: .scalar("1", isPlain: true), origin: origin))
-    }
-    return tree
   }
 }
 

@@ -61,7 +61,7 @@ extension Topology {
       "workers": population(.worker, bound: "f_w"),
       "quorum": .mapping(quorums + ProtocolSettings.fields.schema(defaultValue: ProtocolSettings())).described(
         "A node cannot wait for all others, since some may never answer. It needs only a *quorum* of them, and "
-          + "then waits a short *grace period* for the rest. You will rarely set these fields. "
+          + "then waits a *grace period* for the rest. You will rarely set these fields. "
           + "Below, n is the number of nodes of a role, and f of them may be Byzantine."),
       "checkpoint": .mapping(ProtocolSettings.checkpointFields.schema(defaultValue: ProtocolSettings())).described(
         "A checkpoint is a node's state on its disk, from which a stopped run [continues](../guides/resuming.md)."),
@@ -183,8 +183,8 @@ extension NodePlacement {
         "site": .anyText.described(
           "The organisation that runs the node, for `byzsgd check` and reports. Default: the host."),
         "work": .number(in: .workShare).described(
-          "Workers only: the largest share of a step's examples that it computes. See "
-            + "[slow-sites.md](../guides/slow-sites.md)."
+          "Workers only: the share of a step's examples that it computes, so that a "
+            + "[slow site](../guides/slow-sites.md#declare-less-work) keeps up. Default: 1."
         ),
         "arguments": ProgramOptions.argumentsSchema.described(
           "Command-line arguments of the node's Python program, after `model.arguments`."),
@@ -193,7 +193,7 @@ extension NodePlacement {
         "processes": .integer(in: ProgramOptions.processCounts).described(
           "Workers only: replaces `model.processes`, for example with the number of the site's GPUs."),
         "step_limit_ms": .integer(in: ProgramOptions.stepLimits).described(
-          "Workers only: replaces `model.step_limit_ms`."),
+          "Replaces `model.step_limit_ms`."),
         "bus": .anyText.described(
           "For experiments: the address at which an attacking server forwards honest momentums to [its "
             + "accomplices](faults.md#accomplices)."),

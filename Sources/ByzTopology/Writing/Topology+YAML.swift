@@ -1,5 +1,6 @@
 import ByzAdversary
 import ByzAggregation
+import ByzFields
 import ByzProtocol
 
 extension Topology {
@@ -7,7 +8,8 @@ extension Topology {
   ///
   /// Default quorums are omitted, so that they follow if a resumed run has other numbers of nodes.
   public var yaml: String {
-    let quorum = chosenQuorums.map { "\($0.role.rawValue)s: \($0.quorum)" } + ProtocolSettings.fields.yaml(of: settings)
+    let quorum =
+      chosenQuorums.map { "\($0.role.rawValue)s: \($0.quorum)" } + stated(ProtocolSettings.fields, of: settings)
     let faults = faults.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value.yaml)" }
     var lines = ["name: \(name.yamlScalar)", "run_id: \(runID?.yamlScalar ?? "null")", "seed: \(seed)"] + model.yaml
     if let initialModel { lines.append("initial_model: \(initialModel.yamlScalar)") }
@@ -15,7 +17,7 @@ extension Topology {
     lines.append("protocol: \(protocolKind)")
     lines.append("security: \(security.rawValue)")
     lines += population(.server, quorums.servers) + population(.worker, quorums.workers)
-    lines += section("quorum", quorum) + section("checkpoint", ProtocolSettings.checkpointFields.yaml(of: settings))
+    lines += section("quorum", quorum) + section("checkpoint", stated(ProtocolSettings.checkpointFields, of: settings))
     lines += faults.isEmpty ? ["faults: {}"] : section("faults", faults)
     if launch != LaunchSettings() { lines += section("launch", LaunchSettings.fields.yaml(of: launch)) }
     lines += section("simulation", schedule.yaml)
@@ -23,8 +25,10 @@ extension Topology {
   }
 
   /// The fields of `training` that have their values, a line each.
-  var trainingLines: [String] {
-    TrainingParameters.fields.filter { !leftToProgram.map(\.rawValue).contains($0.key) }.yaml(of: training)
+  var trainingLines: [String] { stated(TrainingParameters.fields, of: training) }
+
+  private func stated<Owner>(_ fields: [FieldDeclaration<Owner>], of owner: Owner) -> [String] {
+    fields.filter { !leftToProgram.map(\.rawValue).contains($0.key) }.yaml(of: owner)
   }
 
   /// The quorums that differ from their default.

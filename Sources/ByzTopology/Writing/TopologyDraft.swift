@@ -110,6 +110,7 @@ extension TopologyDraft {
     if let read {
       // Their defaults depend on the optimizer.
       expected.training.momentum = read.training.momentum
+      expected.training.learningRate = read.training.learningRate
       expected.training.cooldownSteps = read.training.cooldownSteps
     }
     guard read == expected else { throw descriptionRefusal }

@@ -133,11 +133,11 @@ extension TopologyTemplate {
     let ofOthers = """
         steps: 500
         batch: 32
-        learning_rate: {initial: 0.5, decay_steps: 300}
+        # The default. A program with its own optimizer sets the rate there, and this is then a factor on its changes.
+        # learning_rate: {initial: 0.5, decay_steps: 300}
         gradient_clip: 2
         weight_decay: 1.0e-4
         aggregation: guarded-mda
-        evaluate_every: 50
       """
     return appDirectory == nil ? ofOthers : ofApp
   }

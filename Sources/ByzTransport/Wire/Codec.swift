@@ -98,7 +98,6 @@ extension Codec {
     case .generation: header(.generation)
     case .statements(let topic, _): header(.statements, elements: Int(topic.rawValue))
     case .counts: header(.counts)
-    case .arrival(let arrival): header(.arrival, elements: Int(arrival.bits))
     case .ping(let step): header(.ping, step: step)
     case .pong(let step): header(.pong, step: step)
     case .left(let step): header(.left, step: step)
@@ -287,11 +286,6 @@ extension Codec {
       guard let payload, payload.count == MomentumCounts.length else { throw .payloadLength(payload?.count ?? 0) }
       guard let counts = MomentumCounts(payload, steps: configuration.training.steps) else { throw .counts }
       return .counts(counts)
-    case .arrival:
-      guard fields.step == 0 else { throw .step(fields.step) }
-      guard let arrival = Arrival(bits: fields.elements) else { throw .dimension(fields.elements) }
-      if let payload { throw .payloadLength(payload.count) }
-      return .arrival(arrival)
     case .ping: return .ping(step: try step(of: fields, without: payload))
     case .pong: return .pong(step: try step(of: fields, without: payload))
     case .left: return .left(step: try step(of: fields, without: payload))

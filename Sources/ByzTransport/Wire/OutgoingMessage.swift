@@ -86,7 +86,7 @@ extension Message {
     case .generation(let vote): SharedBytes(vote.bytes)
     case .statements(_, let statements): SharedBytes(statements.flatMap(\.bytes))
     case .counts(let counts): SharedBytes(counts.bytes)
-    case .request, .arrival, .ping, .pong, .left, .done: nil
+    case .request, .ping, .pong, .left, .done: nil
     }
   }
 

@@ -13,7 +13,7 @@ import ByzProtocol
 /// | offset | bytes | field                                                      |
 /// | -----: | ----: | ---------------------------------------------------------- |
 /// |      0 |     4 | magic: the characters `BYZS`                               |
-/// |      4 |     2 | version, 9                                                 |
+/// |      4 |     2 | version, 10                                                |
 /// |      6 |     1 | kind                                                       |
 /// |      7 |     1 | role of the sender: 0 server, 1 worker                     |
 /// |      8 |     4 | index of the sender in its role                            |
@@ -27,7 +27,7 @@ import ByzProtocol
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each, and of
 /// each hash.
 public enum WireFormat {
-  public static let version: UInt16 = 9
+  public static let version: UInt16 = 10
   /// The length of a header, in bytes.
   public static let headerLength = 64
   /// The length of a topology digest, in bytes.
@@ -67,8 +67,6 @@ public enum WireFormat {
     /// The payload is `MomentumCounts`.
     case counts = 35
     case left = 36
-    /// The `Arrival` replaces the elements.
-    case arrival = 37
     /// The payload is a `GenerationVote`.
     case generation = 38
     /// The sequence number of the last piece that the sender has read replaces the elements.
@@ -85,7 +83,7 @@ public enum WireFormat {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint: true
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
       case .momentumAgreement, .gatherAgreement, .momentumInput, .gatherInput, .gatherModelHash, .ping, .pong: false
-      case .modelHash, .resumption, .generation, .statements, .counts, .arrival, .left, .done, .hello, .refusal,
+      case .modelHash, .resumption, .generation, .statements, .counts, .left, .done, .hello, .refusal,
         .credit:
         false
       }

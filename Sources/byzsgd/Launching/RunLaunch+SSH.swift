@@ -116,9 +116,9 @@ extension RunLaunch {
       display.show("Ctrl-C stops the run. If this command ends in another way, the nodes continue: \(follow)")
     }
     let summary = try options.views.showing(topology, in: directory, display) {
-      try nodeGroup.launch(detaches: options.hosts.detach)
+      try nodeGroup.launch(detaches: options.hosts.detach) { try report($0, of: topology, in: directory, display) }
     }
-    if let summary { return try report(summary, of: topology, in: directory, display) }
+    if let summary { return summary.outcome.exitStatus }
     guard options.hosts.detach else {
       display.show("the nodes continue; to follow them: \(follow)")
       return ExitStatus.interrupted

@@ -144,24 +144,16 @@ struct RunLaunch {
     }
   }
 
-  func report(_ summary: RunSummary, of topology: Topology, in directory: RunDirectory, _ display: Display) throws
-    -> Int32
-  {
+  func report(_ summary: RunSummary, of topology: Topology, in directory: RunDirectory, _ display: Display) throws {
     let hasLostNodes = summary.outcome == .failed && summary.steps > 0 && !summary.lost.isEmpty
-    if hasLostNodes || [.interrupted, .stopped].contains(summary.outcome) {
+    let canCertify = summary.outcome == .uncertified && site == nil
+    if hasLostNodes || canCertify || [.interrupted, .stopped].contains(summary.outcome) {
       let arguments = resumeArguments(of: topology, in: directory)
       ResultFile.write(.resume, arguments)
       display.show("to continue: byzsgd resume \(arguments.map(\.shellQuoted).joined(separator: " "))")
     }
-    let status = try options.terminal.report(summary, directory)
-    if directory.site != nil, summary.outcome == .failed,
-      directory.ownNodes(in: topology).contains(where: { directory.hasCompleted($0, in: topology) })
-    {
-      let run = RunDirectory.shown(directory.path).shellQuoted
-      note("A node of this site has the final model. To save it: byzsgd export \(run) model.safetensors")
-    }
+    _ = try options.terminal.report(summary, directory)
     if options.suggestNext, summary.outcome == .completed, !options.terminal.quiet { suggestNext(after: directory) }
-    return status
   }
 
   private func suggestNext(after directory: RunDirectory) {
@@ -267,8 +259,9 @@ struct RunLaunch {
     if FileLock(path: directory.topology).isUnsupported {
       display.show("warning: \(directory.path) has no file locks; make sure yourself that no node runs twice")
     }
-    let launcher = Launcher(nodeGroup.topology, directory: directory, nodeGroup: nodeGroup, display: display)
-    let summary = try options.views.showing(topology, in: directory, display) { try launcher.run() }
-    return try report(summary, of: topology, in: directory, display)
+    let launcher = Launcher(nodeGroup.topology, directory: directory, nodeGroup: nodeGroup, display: display) {
+      try report($0, of: topology, in: directory, display)
+    }
+    return try options.views.showing(topology, in: directory, display) { try launcher.run() }.outcome.exitStatus
   }
 }

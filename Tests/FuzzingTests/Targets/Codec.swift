@@ -53,7 +53,7 @@ extension FuzzTarget {
       case .counts(let counts):
         try demand(
           counts.bytes.elementsEqual(payload) && counts.isPossible(in: Run.steps), "the payload is not \(counts)")
-      case .request, .arrival, .ping, .pong, .left, .done: try demand(frames.count == 1, "\(message) has a payload")
+      case .request, .ping, .pong, .left, .done: try demand(frames.count == 1, "\(message) has a payload")
       }
     case .hello(let sender):
       try demand(frames.count == 1, "a hello has a payload")
@@ -101,7 +101,7 @@ private enum Run {
       case .generation(let vote): return [[8] + header + vote.bytes]
       case .statements(_, let statements): return [[8] + header + statements.flatMap(\.bytes)]
       case .counts(let counts): return [[8] + header + counts.bytes]
-      case .request, .arrival, .ping, .pong, .left, .done: return [[0] + header]
+      case .request, .ping, .pong, .left, .done: return [[0] + header]
       }
     }
     var counts = MomentumCounts()

@@ -27,7 +27,6 @@ quorum:
   workers: 5
   grace_ms: 0
   grace_share: 0.25
-  adapt_above_ms: 0
   start_grace_ms: 0
   delta_ms: 500
   retry_ms: 5

@@ -16,7 +16,6 @@ protocol: paper
 servers: {count: 9, byzantine: 2}
 workers: {count: 1, byzantine: 0}
 quorum:
-  adapt_above_ms: 0
   servers: 7
   workers: 1
   grace_ms: 2

@@ -28,7 +28,6 @@ workers: {count: 4, byzantine: 1}
 quorum:
   grace_ms: 10
   grace_share: 0.25
-  adapt_above_ms: 0
   start_grace_ms: 20
   delta_ms: 10
   retry_ms: 10

@@ -28,7 +28,6 @@ quorum:
   workers: 6
   grace_ms: 10
   grace_share: 0.25
-  adapt_above_ms: 0
   start_grace_ms: 20
   delta_ms: 500
   retry_ms: 20

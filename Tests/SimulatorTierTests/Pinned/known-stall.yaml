@@ -16,7 +16,6 @@ protocol: paper
 servers: {count: 8, byzantine: 2}
 workers: {count: 2, byzantine: 0}
 quorum:
-  adapt_above_ms: 0
   servers: 6
   workers: 2
   grace_ms: 0

@@ -21,7 +21,6 @@ protocol: agreed
 servers: {count: 8, byzantine: 2}
 workers: {count: 8, byzantine: 1}
 quorum:
-  adapt_above_ms: 0
   servers: 6
   workers: 7
   grace_ms: 2

@@ -25,7 +25,6 @@ quorum:
   workers: 3
   grace_ms: 10000
   grace_share: 0.25
-  adapt_above_ms: 1
   start_grace_ms: 20
   delta_ms: 90
   retry_ms: 20

@@ -16,7 +16,6 @@ protocol: paper
 servers: {count: 8, byzantine: 2}
 workers: {count: 19, byzantine: 6}
 quorum:
-  adapt_above_ms: 0
   servers: 6
   workers: 13
   grace_ms: 0

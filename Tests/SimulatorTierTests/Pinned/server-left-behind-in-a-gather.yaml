@@ -16,7 +16,6 @@ protocol: paper
 servers: {count: 7, byzantine: 0}
 workers: {count: 17, byzantine: 3}
 quorum:
-  adapt_above_ms: 0
   servers: 5
   workers: 12
   grace_ms: 0

@@ -26,7 +26,6 @@ workers: {count: 5, byzantine: 1}
 quorum:
   grace_ms: 10
   grace_share: 0.25
-  adapt_above_ms: 0
   start_grace_ms: 0
   delta_ms: 500
   retry_ms: 60

@@ -16,7 +16,6 @@ protocol: paper
 servers: {count: 6, byzantine: 0}
 workers: {count: 3, byzantine: 0}
 quorum:
-  adapt_above_ms: 0
   servers: 5
   workers: 1
   grace_ms: 0

@@ -23,7 +23,6 @@ workers: {count: 3, byzantine: 1}
 quorum:
   grace_ms: 50
   grace_share: 0.25
-  adapt_above_ms: 50
   start_grace_ms: 20
   delta_ms: 50
   retry_ms: 60

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: byzsgd-joint-run-7a3b4357-c437f4d8
+  name: byzsgd-joint-run-b6c4fb4d-979ac367
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha}
 immutable: true
 data:
@@ -30,7 +30,7 @@ data:
       gradient_clip: null
       weight_decay: 0.0
       gather_every: 10
-      evaluate_every: 50
+      evaluate_every: 10
       best_by: loss
       aggregation: guarded-mda
     protocol: paper
@@ -46,9 +46,8 @@ data:
         - {id: worker-0, host: byzsgd-joint-run-worker-0, data: /data, site: alpha}
         - {id: worker-1, site: beta}
     quorum:
-      grace_ms: 600000
+      grace_ms: 2592000000
       grace_share: 0.25
-      adapt_above_ms: 50
       start_grace_ms: 10000
       delta_ms: 500
       retry_ms: 250
@@ -56,7 +55,7 @@ data:
       retained_steps: 3
       memory_check_every: 100
     checkpoint:
-      every: 100
+      every: 10
       keep_best: 3
     faults: {}
     simulation:
@@ -182,7 +181,7 @@ spec:
       volumes:
       - name: topology
         configMap:
-          name: byzsgd-joint-run-7a3b4357-c437f4d8
+          name: byzsgd-joint-run-b6c4fb4d-979ac367
           items:
           - {key: program..helper.py, path: program/helper.py}
           - {key: program..program.py, path: program/program.py}
@@ -289,7 +288,7 @@ spec:
       volumes:
       - name: topology
         configMap:
-          name: byzsgd-joint-run-7a3b4357-c437f4d8
+          name: byzsgd-joint-run-b6c4fb4d-979ac367
           items:
           - {key: program..helper.py, path: program/helper.py}
           - {key: program..program.py, path: program/program.py}

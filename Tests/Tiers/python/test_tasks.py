@@ -62,19 +62,19 @@ def test_stale_memory_is_never_sent(work, message):
         node.gradient(np.arange(4))
 
 
-@pytest.mark.parametrize(
-    "reduces_work, work, unread", [(True, [2, 3], None), (False, [8, 4], ["batch", "local_steps"])]
-)
-def test_only_a_program_that_says_so_gets_less_work(reduces_work, work, unread):
+@pytest.mark.parametrize("reduces_work", [True, False])
+def test_only_a_program_that_says_so_gets_less_work(reduces_work):
     def report(task):
         task.gradient["w"] = [task.batch, task.local_steps, 0]
 
     with Node(program(report, moves=True, reduces_work=reduces_work), batch=8, local_steps=4) as node:
         node.facts["batch"] = 2
         node.gradient_facts["local_steps"] = 3
-        node.begin_gradient(np.zeros(4))
-        assert node.answer().get("unread") == unread
-        assert node.vectors[1][:2].tolist() == work
+        if reduces_work:
+            assert node.gradient(np.zeros(4))[0][:2].tolist() == [2, 3]
+        else:
+            with pytest.raises(Failed, match="worker-0 has the field work"):
+                node.gradient(np.zeros(4))
 
 
 def test_a_state_belongs_to_its_step(tmp_path):

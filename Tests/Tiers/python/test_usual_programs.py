@@ -42,22 +42,19 @@ def test_several_targets(examples, loss):
     assert [found["loss"], found["again"]] == pytest.approx([expected, expected], rel=1e-4)
 
 
-@pytest.mark.parametrize("loss, is_whole", [(cox, True), (lambda risk, times, _: (risk[:, 0] * times).mean(), False)])
-def test_a_loss_that_needs_a_whole_batch_gets_one(loss, is_whole):
-    with trained((X, TIMES, EVENTS), loss) as node:
+def test_a_usual_loss_permits_less_work():
+    with trained((X, TIMES, EVENTS), lambda risk, times, _: (risk[:, 0] * times).mean()) as node:
         full, _ = node.gradient(np.ones(2))
         node.facts["batch"] = 2
-        node.begin_gradient(np.ones(2))
-        assert ("unread" in node.answer()) == is_whole
-        assert np.array_equal(node.vectors[1], full) == is_whole
+        assert not np.array_equal(node.gradient(np.ones(2))[0], full)
 
 
-def test_a_loss_with_rare_events_gets_its_whole_batch():
-    events = (np.arange(4000) % 401 == 0).astype(float)
+@pytest.mark.parametrize("events", [np.tile(EVENTS, 10), (np.arange(4000) % 401 == 0).astype(float)])
+def test_a_loss_that_needs_a_whole_batch_refuses_less_work(events):
     with trained((np.tile(X, (10, 1)), np.tile(TIMES, 10), events), cox) as node:
         node.facts["batch"] = 2
-        node.begin_gradient(np.ones(2))
-        assert "unread" in node.answer()
+        with pytest.raises(Failed, match="worker-0 has the field work, but the loss needs whole batches"):
+            node.gradient(np.ones(2))
 
 
 @pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float64])

@@ -29,10 +29,12 @@ extension RemoteNodes {
 
   /// Starts the nodes, and watches them until the run ends. Ctrl-C stops them.
   ///
-  /// - Parameter detaches: whether to return as soon as the nodes run.
+  /// - Parameters:
+  ///   - detaches: whether to return as soon as the nodes run.
+  ///   - report: see `Launcher`.
   /// - Returns: the summary; nil if the nodes continue.
-  package func launch(detaches: Bool) throws -> RunSummary? {
-    let launcher = makeLauncher()
+  package func launch(detaches: Bool, report: @escaping (RunSummary) throws -> Void) throws -> RunSummary? {
+    let launcher = makeLauncher(report: report)
     let interruption = Interruption()
     defer { interruption.cancel() }
     start()
@@ -55,11 +57,13 @@ extension RemoteNodes {
 
   /// Watches nodes that an earlier launcher has started.
   ///
-  /// - Parameter stops: whether to end the nodes.
+  /// - Parameters:
+  ///   - stops: whether to end the nodes.
+  ///   - report: see `Launcher`.
   /// - Returns: nil after an interruption. The nodes continue.
   /// - Throws: if the run was resumed from another copy of its directory.
-  package func follow(stops: Bool) throws -> RunSummary? {
-    let launcher = makeLauncher()
+  package func follow(stops: Bool, report: @escaping (RunSummary) throws -> Void) throws -> RunSummary? {
+    let launcher = makeLauncher(report: report)
     let interruption = Interruption()
     defer { interruption.cancel() }
     start()
@@ -77,8 +81,9 @@ extension RemoteNodes {
     return nil
   }
 
-  private func makeLauncher() -> Launcher {
-    Launcher(topology, directory: directory, nodeGroup: self, display: display, launchedAt: record.launchedAt)
+  private func makeLauncher(report: @escaping (RunSummary) throws -> Void) -> Launcher {
+    Launcher(
+      topology, directory: directory, nodeGroup: self, display: display, launchedAt: record.launchedAt, report: report)
   }
 
   private func checkLaunch() throws {

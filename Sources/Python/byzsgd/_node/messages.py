@@ -177,8 +177,6 @@ class GradientAnswer:
     loss: float | None
     # A result of `metrics.measurement` on the worker's own validation data.
     validation: dict[str, Any] | None = None
-    # Those of "batch" and "local_steps" that were reduced, and for which the program has used the full value.
-    unread: tuple[str, ...] = ()
     # The number of the worker's own training examples, unless that is unknown or private.
     training_examples: int | None = None
     # The number of the worker's examples that cannot be used.

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, SupportsFloat, Union
 import numpy as np
 
 from .._data.names import Names
-from .._errors import ProgramError
+from .._errors import FinalError, ProgramError
 from .arrays import Gradient
 from .bridge import Bridge
 from .messages import Description, EvaluationRequest, GradientAnswer, GradientRequest
@@ -67,7 +67,7 @@ class GradientTask:
         parameters: The model's float32 arrays by name, in the shapes of the initial ones. They cannot be written.
         batch: The number of examples.
         local_steps: The number of steps to take; above 1 only for programs with their own optimizer.
-        full_batch: The run's batch size, which is above `batch` if the worker has reduced its work.
+        full_batch: The run's batch size, which is above `batch` if the worker has the field `work`.
         step: The number of the run's step, from 0.
         steps: The number of local steps in the whole run.
         draw: 0, except for the extra batches of an attack.
@@ -84,12 +84,11 @@ class GradientTask:
 
     server: None = None
 
-    def __init__(self, bridge: Bridge, request: GradientRequest, reduces_work: bool) -> None:
+    def __init__(self, bridge: Bridge, request: GradientRequest) -> None:
         self.worker = request.worker
         self.parameters = request.parameters.read_only
-        # An attacker's batch can be larger than the run's.
-        self.batch = request.batch if reduces_work else max(request.batch, request.full_batch)
-        self.local_steps = request.local_steps if reduces_work else request.full_local_steps
+        self.batch = request.batch
+        self.local_steps = request.local_steps
         self.full_batch = request.full_batch
         self.is_final = request.is_final
         self.step = request.step - 1 if request.is_final else request.step
@@ -193,8 +192,7 @@ class GradientTask:
         """
         if not self.is_final:
             self._gradient.check()
-        unread = tuple(name for name in ("batch", "local_steps") if getattr(self, name) > getattr(self._request, name))
-        self._bridge.answer_gradient(self._request, GradientAnswer(finite(loss), self._validation, unread))
+        self._bridge.answer_gradient(self._request, GradientAnswer(finite(loss), self._validation))
 
 
 Task = Union[GradientTask, EvaluationTask]
@@ -222,8 +220,8 @@ def tasks(
         loss: The name of the loss. Nodes train together only if it and all shapes are equal.
         moves: Whether the program has its own optimizer, and returns the initial minus the final parameters as a
             gradient. Learning rate, decay and clipping of the topology do not apply then.
-        reduces_work: Whether the program follows `batch` and `local_steps` of each task. A slow worker then gets
-            smaller ones. Otherwise it does the full work, and may be late.
+        reduces_work: Whether the program follows `batch` and `local_steps` of each task. They are smaller if
+            the topology gives this worker the field `work`, which is an error otherwise.
         poisons: The kinds of `Poison` that the program applies to its examples, such as `["label-flip"]`.
         columns: The names of the inputs, in their order. Nodes train together only if theirs are equal.
         classes: The names of the classes, in the order of their numbers. They must be equal, too.
@@ -273,7 +271,13 @@ def tasks(
                     f"worker-{request.worker.index} has the poison {request.poison.kind}: change the examples as "
                     f"task.poison says and pass poisons={[request.poison.kind]} to byzsgd.tasks, or remove the fault"
                 )
-            task = GradientTask(bridge, request, reduces_work)
+            is_reduced = request.batch < request.full_batch or request.local_steps < request.full_local_steps
+            if is_reduced and not reduces_work:
+                raise FinalError(
+                    f"worker-{request.worker.index} has the field work: follow task.batch and task.local_steps and "
+                    "pass reduces_work=True to byzsgd.tasks, or leave the field out"
+                )
+            task = GradientTask(bridge, request)
             gradients += 1
             # The gradients 1, 2, 4, 8... are checked in every element.
             task.gradient.mark(is_thorough=gradients & (gradients - 1) == 0)

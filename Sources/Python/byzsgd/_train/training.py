@@ -6,7 +6,7 @@ import math
 import warnings
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -16,7 +16,7 @@ import torch
 from .._data.alignment import Alignment
 from .._data.names import Names
 from .._data.shares import Worker
-from .._errors import NoExamples, ProgramError, warn
+from .._errors import FinalError, NoExamples, ProgramError, warn
 from .._model.batch_losses import needs_whole_batch
 from .._model.classes import ClassMetrics
 from .._model.examples import Examples
@@ -133,8 +133,7 @@ class Training:
             self.workers[key] = self.begin_worker(request)
         worker = self.workers[key]
         if request.batch < request.full_batch and not self.may_reduce_batch(worker, request):
-            full = replace(request, batch=request.full_batch, local_steps=request.full_local_steps)
-            return replace(self.work(full), unread=("batch", "local_steps"))
+            raise FinalError(f"worker-{key[0]} has the field work, but the loss needs whole batches; leave it out")
         own = worker.examples
         runtime = worker.runtime
         mechanism = worker.mechanism

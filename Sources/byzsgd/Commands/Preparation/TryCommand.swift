@@ -77,16 +77,19 @@ struct TryCommand: Command {
     let seconds = start.duration(to: .now) / .seconds(1)
     // A few steps may well leave a useless model. Only a loss that explodes shows a mistake.
     let rise = summary.findings.first(where: \.isExplodedLoss)
+    // A program can still fail after the last step.
+    let hasWorked = summary.outcome == .completed && summary.lost.isEmpty
     if terminal.json {
       let status = try terminal.report(summary, directory)
-      return status == ExitStatus.completed && rise != nil ? ExitStatus.failed : status
+      return status == ExitStatus.completed && (rise != nil || !hasWorked) ? ExitStatus.failed : status
     }
-    guard summary.outcome == .completed else {
+    guard hasWorked else {
       // With a single worker, it is no news that the run cannot do without it.
       let losses = topology.lossSentences(about: topology.quorums.nodeIDs)
       let reasons = summary.reasons.filter { !losses.contains($0) }
-      note("\(program) \(summary.outcome.rawValue): \(reasons.joined(separator: "; "))")
-      return summary.outcome.exitStatus
+      let outcome = summary.outcome == .completed ? .failed : summary.outcome
+      note("\(program) \(outcome.rawValue): \(reasons.joined(separator: "; "))")
+      return outcome.exitStatus
     }
     if let rise { throw Failure(description: "\(program): \(rise.sentence); \(Finding.reference)") }
     // The user has not chosen the single server and worker.
@@ -125,7 +128,6 @@ struct TryCommand: Command {
       name: \(RunName.isGood(name) ? name : "try")
       model: {\(source.key): \(path.yamlScalar)}
       data: {path: \((serverData.map(RunDirectory.absolute) ?? programDirectory).yamlScalar)}
-      training: {evaluate_every: \(isApp ? 1 : 100)}
       servers: {count: 1, byzantine: 0}
       workers: {\(workers), byzantine: 0}
       """

@@ -57,19 +57,22 @@ struct FollowCommand: Command {
     func nodeGroup(_ record: LaunchRecord) throws -> RemoteNodes {
       try RemoteNodes(topology, in: directory, record, program: options.program(over: record.shell), display: display)
     }
+    func report(_ summary: RunSummary) throws { _ = try terminal.report(summary, directory) }
     let summary = try views.showing(topology, in: directory, display) { () -> RunSummary? in
-      if let summary = directory.finalSummary(of: topology) { return summary }
+      if let summary = directory.finalSummary(of: topology) {
+        try report(summary)
+        return summary
+      }
       // A copy of a run directory may lack the nodes' directories.
       try directory.makeDirectories(for: topology)
-      return try nodeGroup(record).follow(stops: stop)
+      return try nodeGroup(record).follow(stops: stop, report: report)
     }
     guard let summary else {
       display.show(
         "the nodes continue; to follow them: byzsgd follow \(runDirectory.shellQuoted)\(options.argumentsText)")
       return ExitStatus.interrupted
     }
-    let status = try terminal.report(summary, directory)
     if remove { try nodeGroup(record).remove() }
-    return status
+    return summary.outcome.exitStatus
   }
 }

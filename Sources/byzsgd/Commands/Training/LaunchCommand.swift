@@ -27,7 +27,8 @@ struct LaunchCommand: Command {
       nodes. Afterwards, byzsgd evaluate measures the model on your validation data.
 
       Exit status: 0 if the run completed, even if it lost as many nodes as may be Byzantine; 1 if it failed or the \
-      model diverged; 64 for wrong usage or an invalid topology; 130 after an interrupt.
+      model diverged; 8 if the final model lacks its certificate; 64 for wrong usage or an invalid topology; 130 after \
+      an interrupt before the run was completed.
       """)
 
   @Argument(

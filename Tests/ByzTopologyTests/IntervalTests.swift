@@ -1,0 +1,36 @@
+import ByzProtocol
+import Testing
+
+@testable import ByzTopology
+
+/// The defaults that follow from the length of a run.
+@Suite struct IntervalTests {
+  /// The steps between checkpoints, evaluations, gathers and comparisons of memories.
+  private func intervals(of topology: Topology) -> [Int] {
+    [
+      topology.settings.checkpointEvery, topology.training.evaluateEvery, topology.training.gatherEvery,
+      topology.settings.memoryCheckEvery,
+    ]
+  }
+
+  private func topology(_ assignments: String...) throws -> Topology {
+    try Examples.read(
+      "{model: {analytic: quadratic}, servers: {count: 5, byzantine: 1}, workers: {count: 4, byzantine: 1}}",
+      set: assignments)
+  }
+
+  @Test(arguments: [
+    (10, [1, 1, 1, 1]), (99, [1, 1, 1, 1]), (200, [4, 4, 4, 4]), (500, [10, 10, 10, 100]),
+    (100_000, [100, 50, 10, 100]),
+  ])
+  func followTheSteps(steps: Int, expected: [Int]) throws {
+    #expect(try intervals(of: topology("training.steps=\(steps)")) == expected)
+  }
+
+  @Test func statedOnesStay() throws {
+    let stated = try topology(
+      "training.steps=10", "checkpoint.every=100", "training.evaluate_every=50", "training.gather_every=10",
+      "quorum.memory_check_every=100")
+    #expect(intervals(of: stated) == [100, 50, 10, 100])
+  }
+}
