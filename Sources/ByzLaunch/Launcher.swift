@@ -95,12 +95,8 @@ public final class Launcher {
     display.finish()
   }
 
-  private func summarize(late: [NodeID] = []) throws -> RunSummary {
-    try directory.summarize(topology, launchedAt: launchedAt, outages: nodeGroup.outages, late: late)
-  }
-
   private func reportSummary(late: [NodeID] = []) throws -> RunSummary {
-    let summary = try summarize(late: late)
+    let summary = try directory.summarize(topology, launchedAt: launchedAt, outages: nodeGroup.outages, late: late)
     try report(summary)
     return summary
   }
@@ -111,7 +107,9 @@ public final class Launcher {
     nodeGroup.stop(immediately: false)
     nodes.writeExits()
     guard case .success(let summary) = reported else { return try reportSummary() }
-    do { _ = try summarize() } catch { display.show("warning: the summary lacks what late nodes have done: \(error)") }
+    do { _ = try directory.summarize(topology, launchedAt: launchedAt, outages: nodeGroup.outages) } catch {
+      display.show("warning: the summary lacks what late nodes have done: \(error)")
+    }
     return summary
   }
 }

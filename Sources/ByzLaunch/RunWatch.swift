@@ -6,7 +6,7 @@ import ByzTopology
 
 /// The state of a run's nodes as the launcher knows it, and how long it waits for them.
 ///
-/// `RunResult` decides whether the run is completed. After that, the launcher waits for the last evaluations, reports
+/// `FinalModel` decides whether the run is completed. After that, the launcher waits for the last evaluations, reports
 /// the result, and only then gives late nodes time to get the final model.
 struct RunWatch {
   enum Stage: Equatable {
@@ -61,7 +61,8 @@ struct RunWatch {
   private var end: MonotonicTime?
   /// Since when so few nodes lack their result that they may all be Byzantine.
   private var fewRemainSince: MonotonicTime?
-  private var stepMilliseconds = 0
+  /// The median duration of a step, and of how many nodes. Attackers may be most of the first to report theirs.
+  private var pace = (milliseconds: 0, nodeCount: 0)
   /// Since when too few workers remain.
   private var desertion: MonotonicTime?
   private(set) var stage = Stage.training
@@ -79,7 +80,7 @@ struct RunWatch {
   }
 
   /// How long idle nodes may take after the end, in milliseconds. The others serve them for about as long.
-  private var timeout: Int { max(topology.settings.lingerMilliseconds, 4 * stepMilliseconds) + 10_000 }
+  private var timeout: Int { max(topology.settings.lingerMilliseconds, 4 * pace.milliseconds) + 10_000 }
 
   /// The timeout of nodes that are busy, or whose hosts are sending checkpoints.
   private var longTimeout: Int {
@@ -154,8 +155,8 @@ struct RunWatch {
       isCompleted = directory.finalModel(given: nodes.mapValues(\.state.outcome), in: topology) == .complete
     }
     if end == nil, isCompleted || areCredible(finished.filter { nodes[$0]?.state.isServing == false }) { end = now }
-    if stepMilliseconds == 0, areCredible(finished) {
-      stepMilliseconds = directory.stepMilliseconds(of: finished, in: topology)
+    if finished.count > pace.nodeCount, areCredible(finished) {
+      pace = (directory.stepMilliseconds(of: finished, in: topology), finished.count)
     }
   }
 
@@ -197,7 +198,9 @@ struct RunWatch {
   private mutating func noteHeartbeat(of id: NodeID, at now: MonotonicTime) {
     guard let heartbeat = directory.readHeartbeat(of: id), heartbeat != nodes[id]?.heartbeat else { return }
     nodes[id]?.heartbeat = heartbeat
-    let isBusy = [.computing, .finishing].contains(heartbeat.state) && nodes[id]?.state.isServing == false
+    // No node waits for the gradient of an earlier step. But a site's worker may still get the model from other sites.
+    let isNeeded = nodes[id]?.state.isServing == false && (isOfSite || heartbeat.step == topology.training.steps)
+    let isBusy = isNeeded && [.computing, .finishing].contains(heartbeat.state)
     nodes[id]?.busyAt = isBusy ? now : nil
   }
 

@@ -99,8 +99,7 @@ extension Node {
       record.note(detailsOf: sample)
     case .spent(let step, let epsilon):
       record.note(epsilon: epsilon, step: step)
-    case .interrupted
-    where lifecycle.hasFinalModel && (!topology.givesCertificate || directory.hasCertificate(in: topology)):
+    case .interrupted where lifecycle.hasFinalModel && !directory.lacksCertificate(in: topology):
       lifecycle.finish(.completed)
     case .interrupted:
       lifecycle.finish(.interrupted, "stopped by a signal at step \(record.reachedStep)")

@@ -22,7 +22,7 @@ struct PythonRequest: Encodable {
   var task: Task
   var threads: Int?
   var worker, workers, batch, step, draw, localSteps: Int?
-  /// The run's batch and local steps, which are larger if the worker has reduced its work.
+  /// The run's batch and local steps, which are larger if the worker has the field `work`.
   var fullBatch, fullLocalSteps: Int?
   /// The number of the program's steps in the whole run, including local steps.
   var steps: Int?

@@ -1,13 +1,16 @@
 import ByzProtocol
 import Foundation
 
-/// What becomes of the learning rate when a run with this topology is resumed.
+/// What becomes of the learning rate and of the defaults when a run with this topology is resumed.
 extension Topology {
-  /// The assignment, as in `--set`, that continues the run's cooldown unless the user chooses another. One that covers
-  /// half of the run also covers half of a longer or shorter run. Any other one keeps its length.
-  package var continuedCooldown: String {
-    let isDefault = training.cooldownSteps == training.defaultCooldownSteps
-    return "training.cooldown_steps=\(isDefault ? "null" : "\(training.cooldownSteps)")"
+  /// The assignments, as in `--set`, that continue the run unless the user chooses others. A field that has the default
+  /// of the run's length follows another length, and any other keeps its value.
+  package var continuedFields: [String] {
+    let fitted = ProgramDefault.ofLength.filter { field in
+      with { $0.leftToProgram.insert(field) }.with { $0.fitDefaultsToLength() } == self
+    }
+    let cooldown = training.cooldownSteps == training.defaultCooldownSteps ? "null" : "\(training.cooldownSteps)"
+    return fitted.map { "\($0.rawValue)=null" } + ["training.cooldown_steps=\(cooldown)"]
   }
 
   /// Says what the learning rate does if the run continues with `next`; nil if its schedule stays the same.

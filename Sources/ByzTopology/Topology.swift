@@ -148,17 +148,15 @@ public struct NodePlacement: Hashable, Sendable {
   }
 }
 
-/// The key of a field whose default depends on the model's program, or on the number of steps that it chooses.
+/// The path of a field whose default depends on the model's program, or on the number of steps that it chooses.
 package enum ProgramDefault: String, CaseIterable, Sendable {
-  case steps, momentum
-  case cooldown = "cooldown_steps"
-  case learningRate = "learning_rate"
-  case evaluateEvery = "evaluate_every"
-  case gatherEvery = "gather_every"
-  case memoryCheckEvery = "memory_check_every"
-  case checkpointEvery = "every"
+  case steps = "training.steps", momentum = "training.momentum", cooldown = "training.cooldown_steps"
+  case learningRate = "training.learning_rate", evaluateEvery = "training.evaluate_every"
+  case gatherEvery = "training.gather_every", checkpointEvery = "checkpoint.every"
+  case memoryCheckEvery = "quorum.memory_check_every", graceShare = "quorum.grace_share"
 
-  static let intervals: Set<Self> = [.evaluateEvery, .gatherEvery, .memoryCheckEvery, .checkpointEvery]
+  /// Those that follow from the number of steps.
+  static let ofLength: [Self] = [.evaluateEvery, .gatherEvery, .memoryCheckEvery, .checkpointEvery, .graceShare]
 }
 
 private struct ComparableWorkload: Sendable, Equatable {
@@ -214,7 +212,7 @@ extension Topology {
         $0.training.cooldownSteps = training.defaultCooldownSteps
       }
       // The length of a program's own loop is known only after a dry run.
-      $0.leftToProgram.formIntersection(model.loop.mayEndEarly ? ProgramDefault.intervals.union([.steps]) : [])
+      $0.leftToProgram.formIntersection(model.loop.mayEndEarly ? ProgramDefault.ofLength + [.steps] : [])
     }
   }
 
@@ -254,11 +252,11 @@ extension Topology {
     training.steps = steps
     training.cooldownSteps = min(training.cooldownSteps, training.gradientCount)
     leftToProgram.remove(.steps)
-    setDefaultIntervals()
+    fitDefaultsToLength()
   }
 
-  /// Fits the intervals that the file omits to the length of the run. One without an effect keeps its value.
-  mutating func setDefaultIntervals() {
+  /// Fits the defaults that the file omits to the length of the run. One without an effect keeps its value.
+  mutating func fitDefaultsToLength() {
     let long = (training: TrainingParameters(), settings: ProtocolSettings())
     if leftToProgram.contains(.evaluateEvery) {
       training.evaluateEvery = min(training.fiftieth, long.training.evaluateEvery)
@@ -276,8 +274,15 @@ extension Topology {
       // A short run would end before a restarted server's memory is repaired, and loses little if it is cleared.
       settings.memoryCheckEvery = training.steps < 500 ? training.fiftieth : long.settings.memoryCheckEvery
     }
-    if knowsSteps { leftToProgram.subtract(ProgramDefault.intervals) }
+    if leftToProgram.contains(.graceShare) {
+      settings.graceShare = ProtocolSettings(kind: keepsServersInStep ? protocolKind : .paper).graceShare
+    }
+    if knowsSteps { leftToProgram.subtract(ProgramDefault.ofLength) }
   }
+
+  /// Whether the servers begin each step together. Otherwise the time that one is ahead counts towards its quorum's
+  /// time, and with a `grace_share` above 1, attackers can make that lead grow from step to step.
+  package var keepsServersInStep: Bool { agreesOnInputs || quorums.servers.count == 1 || training.gatherEvery == 1 }
 
   /// The parameters of the protocol's state machines.
   public var protocolConfiguration: ProtocolConfiguration {
@@ -306,9 +311,15 @@ extension Topology {
     ]
   }
 
+  private var graceWarnings: [String] {
+    guard settings.graceShare > 1, !keepsServersInStep, !isSynchronous else { return [] }
+    return ["with quorum.grace_share above 1, attackers can make the waits grow; set training.gather_every to 1"]
+  }
+
   /// Missing protection and fields without an effect, a sentence each. The run is permitted nevertheless.
   public var warnings: [String] {
-    exposureWarnings + quorums.warnings(under: rule, settings) + leavingWarnings + protocolWarnings + ignoredFields
+    exposureWarnings + quorums.warnings(under: rule, settings) + leavingWarnings + protocolWarnings + graceWarnings
+      + ignoredFields
       + excessFaults.map { quorum in
         let faulty = quorum.nodes.count
         let role = quorum.role.rawValue

@@ -173,21 +173,32 @@ import Testing
     #expect(try result(of: watch, in: topology)?.outcome == .completed)
   }
 
-  /// A slow worker that still computes an earlier step is only late.
-  @Test(arguments: [1, 3]) func theResultWaitsForTheLastEvaluation(step: Int) throws {
+  @Test func theResultWaitsForTheLastEvaluation() throws {
     let topology = try topology()
     var watch = RunWatch(of: topology, in: directory)
     let exits = try end(servers + workers.dropLast(), .completed, in: topology)
     for time in [0, 60_000] {
-      try beat(.worker(3), at: time, step: step)
+      try beat(.worker(3), at: time, step: 3)
       #expect(watch.note(exits, at: 3, now: later(time)).isEmpty)
     }
-    #expect(watch.stage == (step == 3 ? .training : .serving(late: [.worker(3)])))
+    #expect(watch.stage == .training)
     // Its heartbeats have stopped.
     _ = watch.note(exits, at: 3, now: later(63_000))
     #expect(watch.stage == .serving(late: [.worker(3)]))
     _ = watch.note(exits, at: 3, now: later(60_000 + longWait))
     #expect(try result(of: watch, in: topology)?.lost == ["worker-3"])
+  }
+
+  @Test func aWorkerThatHangsInAnEarlierStepDelaysNothing() throws {
+    let topology = try topology()
+    var watch = RunWatch(of: topology, in: directory)
+    let exits = try end(servers + workers.dropLast(), .completed, in: topology)
+    let stages = try [0, 3_000, longWait].map { time in
+      try beat(.worker(3), at: time, step: 1)
+      _ = watch.note(exits, at: 3, now: later(time))
+      return watch.stage
+    }
+    #expect(stages == [.training, .serving(late: [.worker(3)]), .over])
   }
 
   @Test func aSiteWaitsForItsWorkerAsLongAsThatIsBusy() throws {

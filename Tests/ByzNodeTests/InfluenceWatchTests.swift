@@ -46,7 +46,8 @@ import Testing
     #expect(
       found[1].text
         == "over the last 100 steps, worker-2 arrived in time in 2 % of the steps: it needs 0.2 s for a step, and the "
-        + "median worker 10 ms; work: 0.04 for it or quorum.grace_share: 26 would fit; \(Finding.reference)")
+        + "median worker 10 ms; quorum.grace_share: 26 or work: 0.04 for it, if its program can do less, would fit; "
+        + Finding.reference)
     #expect(
       watch.conclusion
         == "in 2000 counted steps, the work of worker-2 was in time in 2 %, and was used in 1 % (the median worker's "

@@ -35,7 +35,8 @@ import Testing
     #expect(counts.map(\.grace) == [0, 0, 10, 0])
     #expect(counts.map(\.late) == [0, 0, 0, 9])
     #expect(counts.map(\.used) == [10, 5, 0, 0])
-    #expect(counts.map(\.neededMicroseconds) == [60_000, 70_000, 80_000, 130_000])
+    // worker-3 begins each step 30 ms after it has got the model.
+    #expect(counts.map(\.neededMicroseconds) == [60_000, 70_000, 80_000, 100_000])
     // The median of 0, 0, 5 and 10, the upper one.
     #expect(counts.map(\.medianUsed) == [5, 5, 5, 5])
   }

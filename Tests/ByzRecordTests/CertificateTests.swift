@@ -44,7 +44,6 @@ import Testing
       signatures: Dictionary(uniqueKeysWithValues: signatures.map { ($0.statement.author, $0.signature) }))
   }
 
-  /// The certificate decides, whatever has become of the nodes.
   @Test func theFinalModelIsCompleteWithItsCertificate() throws {
     let directory = run["own"]
     let completed = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed)) })
@@ -54,7 +53,9 @@ import Testing
     #expect(directory.finalModel(given: [:], in: topology) == .missing)
     #expect(directory.finalModel(given: completed, in: topology) == .uncertified)
     try directory.add(genuine[3], toSignaturesOf: .worker(1), in: topology)
-    #expect(directory.finalModel(given: [:], in: topology) == .complete)
+    #expect(directory.finalModel(given: completed.filter { $0.key.index < 3 }, in: topology) == .complete)
+    // An attacker has the certificate, too.
+    #expect(directory.finalModel(given: [.server(4): NodeOutcome(.completed)], in: topology) == .missing)
   }
 
   private var genuine: [SignedStatement] { (0..<4).map { signature(by: $0, of: honest) } }

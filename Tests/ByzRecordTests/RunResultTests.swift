@@ -105,7 +105,7 @@ import Testing
     Case(
       testDescription: "no certificate", nodeOutcomes: [.server(0): .lost(nil), .server(1): .lost(nil)],
       finalModel: .uncertified, outcome: .uncertified,
-      reasons: ["too few servers have signed the final model for a certificate; byzsgd export writes it without one"],
+      reasons: ["too few servers have signed the final model; byzsgd export writes it without a certificate"],
       lost: [.server(0), .server(1)]),
     Case(
       testDescription: "nodes say that they completed, and have no model", nodeOutcomes: [:], outcome: .failed,

@@ -54,7 +54,7 @@ import Testing
 
   private let slow =
     "worker-3 arrived in time in 1 % of the steps: it needs 2.4 s for a step, and the median worker 1.3 s; "
-    + "work: 0.54 for it would fit"
+    + "work: 0.54 for it, if its program can do less, would fit"
   private let other = "worker-5 counted little: used in 0.5 % (the median worker: used in 100 %)"
 
   @Test func theSummaryHasOneWarningForEach() throws {

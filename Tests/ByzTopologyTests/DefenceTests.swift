@@ -77,10 +77,10 @@ import Testing
     ("0", "was 1 before step 500; it continues with 1, and has no cooldown"),
   ]) func aResumedRunKeepsItsKindOfCooldown(cooldown: String, message: String) throws {
     let run = try read(["training={learning_rate: 1, cooldown_steps: \(cooldown)}"])
-    let same = try Examples.read(run.yaml, set: [run.continuedCooldown])
+    let same = try Examples.read(run.yaml, set: run.continuedFields)
     #expect(same == run)
     #expect(run.scheduleChange(to: same, after: 100) == nil)
-    let longer = try Examples.read(run.yaml, set: [run.continuedCooldown, "training.steps=1000"])
+    let longer = try Examples.read(run.yaml, set: run.continuedFields + ["training.steps=1000"])
     #expect(try #require(run.scheduleChange(to: longer, after: 500)).contains(message))
   }
 

@@ -27,6 +27,19 @@ import Testing
     #expect(try intervals(of: topology("training.steps=\(steps)")) == expected)
   }
 
+  @Test func aResumedRunGetsThoseOfItsNewLength() throws {
+    let short = try topology("training.steps=10", "training.evaluate_every=5")
+    let longer = try Examples.read(short.yaml, set: short.continuedFields + ["training.steps=600"])
+    #expect(intervals(of: longer) == [12, 5, 10, 100])
+  }
+
+  /// Attackers could make the waits of servers that drift apart grow from step to step.
+  @Test func serversThatDoNotVoteWaitLongOnlyIfTheyGatherInEveryStep() throws {
+    #expect(try topology("servers.byzantine=0", "training.steps=50").settings.graceShare == 4)
+    #expect(try topology("servers.byzantine=0").settings.graceShare == 0.25)
+    #expect(try topology("servers.byzantine=0", "quorum.grace_share=4").warnings.contains { $0.contains("waits grow") })
+  }
+
   @Test func statedOnesStay() throws {
     let stated = try topology(
       "training.steps=10", "checkpoint.every=100", "training.evaluate_every=50", "training.gather_every=10",

@@ -45,10 +45,10 @@ import Testing
     #expect(again.status == 64 && again.errors.contains("the directory is not empty"))
   }
 
-  @Test func aHostThatDoesNotAnswer() throws {
+  @Test func hostsThatDoNotAnswer() throws {
     _ = try run()
-    // Two servers and a few workers are on each, of which one and two may be Byzantine.
-    let result = try collect([host(0), host(2)], "--json")
+    // This host has the certificate, but only two of the three final models that an export needs.
+    let result = try collect([host(0)], "--json")
     #expect(result.status == 1)
     let summary = try RunFiles(path: "\(directory.path)/whole").summary()
     #expect(summary.outcome == .failed && summary.lost.contains("server-1") && summary.lost.contains("worker-1"))

@@ -35,7 +35,7 @@ import Testing
   private func expectCertifiedModel(_ comment: Comment) throws {
     #expect(try files.summary().outcome == .completed, comment)
     let model = directory["model.safetensors"]
-    #expect(try Program.run("export", files.path, "--output", model).status == 0, comment)
+    #expect(try Program.run("export", files.path, model).status == 0, comment)
     #expect(try Program.run("verify", model, "\(files.path)/topology.yaml").status == 0, comment)
   }
 

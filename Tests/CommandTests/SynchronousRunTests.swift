@@ -18,7 +18,7 @@ import Testing
 
   /// The main job under its faults, one model a step for each worker.
   @Test func theMainJobWithstandsItsFaults() throws {
-    let result = try start("mnist", "training.steps=100").wait()
+    let result = try start("mnist", "training.steps=100", "training.gather_every=10").wait()
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
     #expect(summary.outcome == .completed && summary.steps == 100 && summary.lost.isEmpty)

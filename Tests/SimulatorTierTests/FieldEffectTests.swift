@@ -56,7 +56,7 @@ import Testing
     "quorum.linger_ms": ["1000"],
     // The server falls behind by a dozen steps.
     "quorum.retained_steps": ["10", "simulation.cuts=[{nodes: [server-0], from_ms: 30, to_ms: 300}]"],
-    "quorum.memory_check_every": ["1", "faults={server-0: false-votes}"],
+    "quorum.memory_check_every": ["100", "faults={server-0: false-votes}"],
     "checkpoint.every": ["5", "simulation.outages=[{at_ms: 300, after_ms: 5}]"],
     "faults": ["{server-0: reversed}"],
     "simulation.delay_ms": ["{to: 3}"],

@@ -116,6 +116,6 @@ import Testing
   /// Deliberate changes of the machines or the simulator change it.
   @Test func digestIsPinned() throws {
     let (_, result) = try Self.run("worker-wants-a-forgotten-step", backsOff: false)
-    #expect(result.digest == "ed2b4ba26a69cb80")
+    #expect(result.digest == "fcd122f8879afcde")
   }
 }

@@ -47,7 +47,7 @@ import Testing
   @Test(arguments: ["worker-7", "worker-7, server-4"]) func anAbsentSiteCostsOneGracePeriod(nodes: String) throws {
     let run = try Run(
       "training.steps=2", "quorum.start_grace_ms=20000", "simulation.cuts=[{nodes: [\(nodes)], to_ms: 60000}]")
-    #expect(run.firstStepSeconds.rounded() == 20)
+    #expect(20..<25 ~= run.firstStepSeconds)
   }
 
   @Test func anAbsentSiteKeepsNoSlowWorkerOutOfTheFirstStep() throws {

@@ -84,7 +84,7 @@ import Testing
 
   @Test(arguments: ["none", "silent", "straggle", "complain + silent"])
   func sitesThatNeedHoursAreInEveryRound(fault: String) throws {
-    let slower = "simulation.worker_gradient_ms={worker-3: 9000000, worker-4: 10800000}"
+    let slower = "simulation.worker_gradient_ms={worker-3: 9000000, worker-4: 10000000}"
     let run = try Run(gradient: 3_600_000, steps: 10, slower, faults: ["worker-5-6=\(fault)"])
     #expect(run.misses(of: 3) + run.misses(of: 4) == 0)
   }

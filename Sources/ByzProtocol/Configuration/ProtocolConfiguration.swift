@@ -141,18 +141,15 @@ public struct ProtocolConfiguration: Sendable {
     return step < training.steps && periodic >= training.steps && agreesOnInputs ? training.steps - 1 : periodic
   }
 
-  /// Whether servers at `step` send workers the counts of their momentums: whenever they record them, and after gathers
-  /// that are at least ten steps apart.
+  /// Whether servers at `step` send workers the counts of their momentums: when they record them, and every ten steps.
   func sendsCounts(at step: Int) -> Bool {
-    step > 0 && (recordsCounts(at: step) || step.isMultiple(of: countingInterval))
+    step > 0 && (recordsCounts(at: step) || step.isMultiple(of: 10))
   }
 
   /// Whether servers record their counts, which take as much space as several steps.
   func recordsCounts(at step: Int) -> Bool {
-    step == MomentumCounts.minSteps || training.evaluates(after: step) || step.isMultiple(of: 10 * countingInterval)
+    step == MomentumCounts.minSteps || training.evaluates(after: step) || step.isMultiple(of: 100)
   }
-
-  private var countingInterval: Int { (10 + training.gatherEvery - 1) / training.gatherEvery * training.gatherEvery }
 
   private func takesHashes(of kind: VectorKind) -> Bool {
     agreesOnInputs && (kind == .model || kind == .gatherModel)

@@ -62,7 +62,8 @@ public struct ProtocolSettings: Hashable, Sendable {
       hasFixedDefault: false,
       "How long a server waits for [slower workers](../guides/slow-sites.md#slow-workers), as a multiple of the time "
         + "until its quorum was complete. Without them, the rule protects less. A larger value admits slower workers, "
-        + "and lets Byzantine ones prolong each step further. Default: 4, or 0.25 with `protocol: paper`."),
+        + "and lets Byzantine ones prolong each step further. Default: 4. It is 0.25 with `protocol: paper`, and for "
+        + "several servers that neither vote nor gather in every step."),
     .integer(
       "start_grace_ms", \.startGraceMilliseconds, in: 0...maxWait,
       "The shortest grace period of the first step, which gives all nodes time to start."),

@@ -33,7 +33,4 @@ public enum TrainingLoop: Hashable, Sendable {
 
   /// Whether a worker can have several ranks under `torchrun`.
   public var permitsRanks: Bool { self == .script }
-
-  /// Whether the program continues after its last step, for example to save its model, so that its node must wait.
-  public var outlivesTraining: Bool { self == .script }
 }

@@ -10,6 +10,7 @@ struct ArrivalCounter {
     /// When the server sent the worker the last few models whose momentums have not arrived.
     var models: [(step: Int, sentAt: Duration)] = []
     var needed = RecentTimes()
+    var lastArrival = Duration.zero
     /// The last step in which its time was extended.
     var extendedIn = -1
     /// The first step in which that may happen again.
@@ -56,7 +57,10 @@ struct ArrivalCounter {
   mutating func receive(_ step: Int, from worker: NodeID, at time: Duration, isQuorumComplete: Bool) {
     guard let position = position(of: worker) else { return }
     if let model = byWorker[position].models.firstIndex(where: { $0.step == step }) {
-      byWorker[position].needed.record(time - byWorker[position].models.remove(at: model).sentAt)
+      // A late worker begins only when it has finished its previous momentum.
+      let start = max(byWorker[position].models.remove(at: model).sentAt, byWorker[position].lastArrival)
+      byWorker[position].needed.record(time - start)
+      byWorker[position].lastArrival = time
     }
     if isQuorumComplete {
       byWorker[position].isInGrace = true

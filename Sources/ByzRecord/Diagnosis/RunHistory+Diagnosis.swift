@@ -72,7 +72,7 @@ extension RunHistory {
   }
 
   private func look(at accounts: [NodeAccount]) -> Sight {
-    var sight = Sight(isRunOver: summary != nil)
+    var sight = Sight(isRunOver: summary != nil && summary?.late == nil)
     if sight.isRunOver { return sight }
     for account in accounts where directory.lock(of: account.node).holder == nil {
       let node = account.node

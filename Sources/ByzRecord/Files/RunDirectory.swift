@@ -245,10 +245,10 @@ extension RunDirectory {
     access(metrics(of: node), F_OK) == 0 && !hasCompleted(node, in: topology)
   }
 
-  /// Whether `node` has completed the run here. A server that was killed while it served its peers may still be needed.
+  /// Whether `node` has completed the run here. One that was killed while it served its peers may have work left.
   public func hasCompleted(_ node: NodeID, in topology: Topology) -> Bool {
     guard let summary = readSummary(of: node, in: topology), summary.outcome == .completed else { return false }
-    return node.role == .worker || summary.isServing != true
+    return summary.isServing != true || node.role == .worker && !lacksCertificate(in: topology)
   }
 
   /// The absolute form of `path`.

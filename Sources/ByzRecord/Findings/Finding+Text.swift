@@ -35,8 +35,8 @@ extension Finding {
 extension Finding.Pace {
   fileprivate var text: String {
     let settings = [
-      work.map { String(format: "work: %g for it", $0) },
       graceShare.map { String(format: "quorum.grace_share: %g", $0) },
+      work.map { String(format: "work: %g for it, if its program can do less,", $0) },
     ].compactMap(\.self)
     return "it needs \(timeText(neededSeconds)) for a step, and the median worker \(timeText(usualSeconds))"
       + (settings.isEmpty ? "" : "; \(settings.joined(separator: " or ")) would fit")

@@ -57,7 +57,7 @@ struct WorkerObservation {
     // With a margin of a tenth.
     let share = (1.1 * slowdown - 1).rounded(.up)
     let isAwaited = topology.isSynchronous || slowdown < 1 + topology.settings.graceShare
-    if !isAwaited, share <= ProtocolSettings.maxGraceShare { pace.graceShare = share }
+    if !isAwaited, topology.keepsServersInStep, share <= ProtocolSettings.maxGraceShare { pace.graceShare = share }
     return pace
   }
 

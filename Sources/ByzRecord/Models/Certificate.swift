@@ -103,10 +103,11 @@ extension RunDirectory {
     return candidates.max { $0.signatures.count < $1.signatures.count }
   }
 
-  /// Whether the signatures here are a certificate of any model.
-  package func hasCertificate(in topology: Topology) -> Bool {
+  /// Whether the run gives a certificate, and the signatures here are none of any model.
+  package func lacksCertificate(in topology: Topology) -> Bool {
+    guard topology.givesCertificate else { return false }
     let signed = presentNodes.flatMap { finalSignatures(of: $0, in: topology) }
-    return Dictionary(grouping: signed, by: \.statement.hash).values.contains { matching in
+    return !Dictionary(grouping: signed, by: \.statement.hash).values.contains { matching in
       Self.certificates(from: matching, nil, in: topology).contains {
         $0.signatures.count >= topology.quorums.certificateSize
       }

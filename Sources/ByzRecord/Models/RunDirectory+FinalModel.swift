@@ -34,13 +34,14 @@ extension RunDirectory {
   package func finalModel(given nodeOutcomes: [NodeID: NodeOutcome], in topology: Topology, isSimulated: Bool = false)
     -> FinalModel
   {
-    let holders = nodeOutcomes.filter { $0.value.state == .completed || $0.value.hasSavedFinalModel }.keys
+    let holders = nodeOutcomes.filter { $0.value.state == .completed || hasFinalModel(of: $0.key, in: topology) }.keys
     // A synchronous run may continue with fewer servers than can outvote the Byzantine ones.
     let needed = min(topology.modelsNeeded, topology.quorums.servers.quorum)
     let isSaved = site == nil ? holders.count { $0.role == .server } >= needed : !holders.isEmpty
-    guard topology.givesCertificate, !isSimulated else { return isSaved ? .complete : .missing }
-    if hasCertificate(in: topology), site == nil || isOwnModelCertified(in: topology) { return .complete }
-    return isSaved ? .uncertified : .missing
+    guard isSaved else { return .missing }
+    guard topology.givesCertificate, !isSimulated else { return .complete }
+    if lacksCertificate(in: topology) { return .uncertified }
+    return site == nil || isOwnModelCertified(in: topology) ? .complete : .uncertified
   }
 
   /// Whether the model that a site would export is the one with a certificate.
@@ -53,7 +54,7 @@ extension RunDirectory {
     return certificate.signatures.count >= topology.quorums.certificateSize
   }
 
-  func hasFinalModel(of node: NodeID, in topology: Topology) -> Bool {
+  private func hasFinalModel(of node: NodeID, in topology: Topology) -> Bool {
     (try? open(path(of: node.role == .server ? .checkpoint : .finalModel, node, step: topology.training.steps))) != nil
   }
 }
@@ -64,8 +65,7 @@ package enum FinalModel {
   case missing
   /// The model is saved, and lacks its certificate.
   case uncertified
-  /// The model has its certificate or, in a run that gives none, enough servers have saved it for an export. A site
-  /// needs the model itself, too.
+  /// Enough servers have saved the model for an export, or a site has. If the run gives a certificate, it has one.
   case complete
 }
 

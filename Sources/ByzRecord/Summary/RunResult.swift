@@ -39,8 +39,6 @@ package struct NodeOutcome: Hashable, Sendable {
   package var isUnmoved = false
   /// Whether the node has made its last step. It can still be lost, but no other node waits for it.
   package var hasMadeAllSteps = false
-  /// Whether its directory has the model of the last step, whatever happened to the node afterwards.
-  package var hasSavedFinalModel = false
 
   package init(_ state: State, restarts: Int = 0, hasFailed: Bool = false) {
     self.state = state
@@ -85,13 +83,6 @@ package struct RunResult: Equatable {
   package let nodeOutcomes: [NodeID: NodeOutcome]
   /// The nodes that did not reach the end, without those that stopped or diverged when the whole run ended.
   package let lost: Set<NodeID>
-
-  private static let unmovedSentence =
-    "the model never moved: its trained parameters are those of step 0; check that the learning rate is above 0, that "
-    + "the loss depends on them, and that the optimizer has them and skips no steps"
-
-  private static let uncertifiedSentence =
-    "too few servers have signed the final model for a certificate; byzsgd export writes it without one"
 
   /// - Parameters:
   ///   - nodeOutcomes: the outcome of each node. Missing nodes count as lost, and running ones as interrupted.
@@ -163,7 +154,11 @@ package struct RunResult: Equatable {
   }
 
   private static func sentences(about finalModel: FinalModel, isUnmoved: Bool) -> [String] {
-    isUnmoved ? [unmovedSentence] : finalModel == .uncertified ? [uncertifiedSentence] : []
+    let unmoved =
+      "the model never moved: its trained parameters are those of step 0; check that the learning rate is above 0, "
+      + "that the loss depends on them, and that the optimizer has them and skips no steps"
+    let uncertified = "too few servers have signed the final model; byzsgd export writes it without a certificate"
+    return isUnmoved ? [unmoved] : finalModel == .uncertified ? [uncertified] : []
   }
 
   /// A sentence for each different reason for which `nodes` have ended.

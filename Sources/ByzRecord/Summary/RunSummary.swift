@@ -162,10 +162,10 @@ extension RunDirectory {
       site != nil
       ? RunResult(ofSite: nodeOutcomes, finalModel: finalModel)
       : RunResult(nodeOutcomes, finalModel: finalModel, violations: violations, in: topology)
-    var summary = SummaryBuilder(topology: topology, directory: self, launchedAt: launchedAt, result: result).build()
+    var summary = SummaryBuilder(
+      topology: topology, directory: self, launchedAt: launchedAt, result: result, late: late
+    ).build()
     summary.outages = outages.isEmpty ? nil : outages
-    summary.late = late.isEmpty ? nil : late.map(\.description)
-    summary.lost.removeAll(where: late.map(\.description).contains)
     summary.site = site
     summary.classes = topology.classNames.isEmpty ? nil : topology.classNames
     summary.traceDigest = traceDigest
@@ -207,7 +207,6 @@ extension RunDirectory {
         nodeExit == .stopped ? .interrupted(nil) : .lost(error ?? nodeExit.map { "it \($0)" }),
         restarts: metrics.processes.restarts)
       outcome.hasMadeAllSteps = metrics.step == topology.training.steps
-      outcome.hasSavedFinalModel = hasFinalModel(of: node, in: topology)
       return outcome
     }
     let state: NodeOutcome.State =
@@ -223,7 +222,6 @@ extension RunDirectory {
     var outcome = NodeOutcome(state, restarts: summary.restarts, hasFailed: summary.outcome == .failed)
     outcome.isUnmoved = node.role == .server && summary.unmoved == true
     outcome.hasMadeAllSteps = summary.step == topology.training.steps
-    outcome.hasSavedFinalModel = hasFinalModel(of: node, in: topology)
     return outcome
   }
 
@@ -248,6 +246,7 @@ struct SummaryBuilder {
   let directory: RunDirectory
   let launchedAt: Double?
   let result: RunResult
+  var late: [NodeID] = []
 
   /// With a common limit, a few nodes could push out the incidents of all others.
   private static func lastOfEachNode(in incidents: [Period]) -> [Period] {
@@ -292,7 +291,7 @@ struct SummaryBuilder {
       worker.trainingExamples = summaries[id]?.trainingExamples
       return worker
     }
-    let incidents = history.diagnosis(with: Sight(isRunOver: true)).incidents
+    let incidents = history.diagnosis(with: Sight(isRunOver: late.isEmpty)).incidents
     let recovery = Recovery(of: history)
     let modelSpread = directory.modelSpread(of: finished, in: topology)
     let agreement = AgreementSummary(of: history, servers: servers, workers: workers, modelSpread: modelSpread)
@@ -315,7 +314,8 @@ struct SummaryBuilder {
       metrics: metrics(of: servers), modelSpread: modelSpread, agreement: agreement,
       stepsWithFewInputs: history.stepsWithFewInputs.ifPositive, waited: waits(of: servers),
       servers: serverNodes.filter(isOwn), workers: workerNodes.filter(isOwn),
-      lost: result.lost.sorted().map(\.description), recovery: recovery,
+      lost: result.lost.subtracting(late).sorted().map(\.description),
+      late: late.isEmpty ? nil : late.map(\.description), recovery: recovery,
       incidents: incidents.isEmpty ? nil : Self.lastOfEachNode(in: incidents),
       messagesSent: sent.mapValues(\.messages),
       bytesSent: sent.mapValues(\.bytes), modelsPerStep: modelsPerStep(summaries, steps),

@@ -48,28 +48,28 @@ package struct RunProgress {
     if !isDue, let shown, now.milliseconds - shown.milliseconds < Display.refreshMilliseconds { return }
     shown = now
     if isDue { nextDiagnosis = now }
-    for message in update() { display.show(message) }
+    for message in update(namesWorkers: !display.isQuiet) { display.show(message) }
     // A log shows at once that training has begun.
     let isFirstSpeed = !hasShownSpeed && step > began?.step ?? .max
     hasShownSpeed = hasShownSpeed || isFirstSpeed
     display.show(progress: line, isMilestone: isFirstSpeed, view: view)
   }
 
-  /// Reads the nodes' files. Returns a message for each incident that has begun or ended.
-  @discardableResult mutating func update(now: MonotonicTime = .now) -> [String] {
+  /// Reads the nodes' files. Returns a message for each incident that has begun or ended, and for slow workers.
+  @discardableResult mutating func update(now: MonotonicTime = .now, namesWorkers: Bool = true) -> [String] {
     // A launcher must watch its nodes and hosts while it reads the history of a long run.
     run.update(portion: 2 << 20)
     updated = now
-    let messages = now < nextDiagnosis ? [] : diagnose()
+    let messages = now < nextDiagnosis ? [] : diagnose(namesWorkers: namesWorkers)
     if step != latest?.step { latest = (now, step) }
     // The speed is measured anew after a stall.
     if step > 0, diagnosis?.isStalled == true || step < began?.step ?? .max { began = (now, step) }
     return messages
   }
 
-  private mutating func diagnose() -> [String] {
+  private mutating func diagnose(namesWorkers: Bool) -> [String] {
     let start = nanoseconds(of: CLOCK_THREAD_CPUTIME_ID)
-    let messages = incidentNews() + (step < total ? workerNews() : [])
+    let messages = incidentNews() + (namesWorkers && step < total ? workerNews() : [])
     let cost = (nanoseconds(of: CLOCK_THREAD_CPUTIME_ID) - start) / 1_000_000
     nextDiagnosis = MonotonicTime(milliseconds: updated.milliseconds + Self.diagnosisShare * cost)
     return messages
@@ -157,7 +157,7 @@ package struct RunProgress {
       parts.append(speedText(1 / stepSeconds))
       parts.append(String(format: "%.0f s left", Double(total - step) * stepSeconds - spentOnStep))
     }
-    if stepsWithFewInputs > 0, step < total { parts.append("few inputs in \(stepsWithFewInputs) steps") }
+    if stepsWithFewInputs > 0, step < total { parts.append("steps with few inputs: \(stepsWithFewInputs)") }
     return (run.site.map { "\($0.shown()): " } ?? "") + parts.joined(separator: "  ")
   }
 

@@ -3,7 +3,6 @@ import ByzProtocol
 
 struct QuorumValues {
   let section: Section<String>
-  let checkpoints: Section<String>
   private(set) var settings: ProtocolSettings
 
   init(_ field: Field, checkpoint: Field, in kind: ProtocolKind) {
@@ -11,8 +10,7 @@ struct QuorumValues {
     section = Section(field, known: ["servers", "workers"] + ProtocolSettings.fields.map(\.key))
     ProtocolSettings.fields.read(section, into: &settings)
     let fields = ProtocolSettings.checkpointFields
-    checkpoints = Section(checkpoint, known: fields.map(\.key))
-    fields.read(checkpoints, into: &settings)
+    fields.read(Section(checkpoint, known: fields.map(\.key)), into: &settings)
   }
 
   func quorums(servers: PopulationValues, workers: PopulationValues) -> Quorums {

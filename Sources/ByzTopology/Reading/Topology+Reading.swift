@@ -118,12 +118,8 @@ extension Topology {
     self.initialModel = initialModel
     self.launch = launch
     self.runID = runID
-    leftToProgram = Set(ProgramDefault.allCases).filter { field in
-      let section =
-        field == .checkpointEvery ? quorum.checkpoints : field == .memoryCheckEvery ? quorum.section : training.section
-      return section[field.rawValue].value == nil
-    }
-    setDefaultIntervals()
+    leftToProgram = Set(ProgramDefault.allCases).filter { !tree.holds($0.rawValue.components(separatedBy: ".")[...]) }
+    fitDefaultsToLength()
     self = computing(with: self.model(of: nil))
     if let problem = privacyProblem { training.section["privacy"].report(problem) }
     if let problem = filterProblem { root[.protocol].report(problem) }

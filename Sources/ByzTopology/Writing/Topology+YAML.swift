@@ -28,7 +28,7 @@ extension Topology {
   var trainingLines: [String] { stated(TrainingParameters.fields, of: training) }
 
   private func stated<Owner>(_ fields: [FieldDeclaration<Owner>], of owner: Owner) -> [String] {
-    fields.filter { !leftToProgram.map(\.rawValue).contains($0.key) }.yaml(of: owner)
+    fields.filter { field in !leftToProgram.contains { $0.rawValue.hasSuffix(".\(field.key)") } }.yaml(of: owner)
   }
 
   /// The quorums that differ from their default.

@@ -2,12 +2,12 @@
 # signed models of another late step, and then fall silent. Too few servers could still propose the common step 10.
 seed: 1
 model: {analytic: quadratic, dimension: 2, noise: 1}
-training: {steps: 25, learning_rate: 0.1}
+training: {steps: 25, learning_rate: 0.1, gather_every: 10}
 checkpoint: {every: 10}
 protocol: agreed
 servers: {count: 8, byzantine: 2}
 workers: {count: 4, byzantine: 1}
-quorum: {retry_ms: 20, grace_ms: 10, start_grace_ms: 20, delta_ms: 2}
+quorum: {retry_ms: 20, grace_ms: 10, start_grace_ms: 20, delta_ms: 2, grace_share: 0.25, memory_check_every: 100}
 faults: {server-6: divide, server-7: divide}
 simulation:
   gradient_ms: 48

@@ -42,19 +42,11 @@ def test_several_targets(examples, loss):
     assert [found["loss"], found["again"]] == pytest.approx([expected, expected], rel=1e-4)
 
 
-def test_a_usual_loss_permits_less_work():
+def test_less_work_is_a_smaller_batch():
     with trained((X, TIMES, EVENTS), lambda risk, times, _: (risk[:, 0] * times).mean()) as node:
         full, _ = node.gradient(np.ones(2))
         node.facts["batch"] = 2
         assert not np.array_equal(node.gradient(np.ones(2))[0], full)
-
-
-@pytest.mark.parametrize("events", [np.tile(EVENTS, 10), (np.arange(4000) % 401 == 0).astype(float)])
-def test_a_loss_that_needs_a_whole_batch_refuses_less_work(events):
-    with trained((np.tile(X, (10, 1)), np.tile(TIMES, 10), events), cox) as node:
-        node.facts["batch"] = 2
-        with pytest.raises(Failed, match="worker-0 has the field work, but the loss needs whole batches"):
-            node.gradient(np.ones(2))
 
 
 @pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float64])

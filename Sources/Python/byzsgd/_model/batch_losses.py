@@ -15,7 +15,7 @@ from .tensors import is_half, rows_of
 
 # Even a small data set is divided into so many batches.
 MIN_BATCHES = 5
-MAX_SIZE = 64
+MAX_SIZE = 32
 # What rounding may change, as a share of the losses.
 TOLERANCE = 1e-4
 HALF_TOLERANCE = 0.03
@@ -37,26 +37,22 @@ class Search(NamedTuple):
     max_batches: int
 
 
-# For a worker that is slow already, for a private worker, and for a private program whose operator tries it alone.
-QUICK = Search(differing=3, agreeing=3, max_batches=256)
+# For a private worker, and for a private program whose operator tries it alone.
 THOROUGH = Search(differing=3, agreeing=32, max_batches=512)
 EXHAUSTIVE = Search(differing=1, agreeing=256, max_batches=4096)
 
 
-def needs_whole_batch(
-    network: Network, examples: Examples, random: np.random.Generator, batch: int, search: Search = QUICK
-) -> bool:
+def needs_whole_batch(network: Network, examples: Examples, search: Search) -> bool:
     """Whether the loss of a batch is neither the mean nor the sum of the losses of its halves.
 
-    Smaller batches then train another model. This uses the module's current parameters, in evaluation mode, and
-    batches of about `batch` examples.
+    Single examples then train another model. This uses the module's current parameters, in evaluation mode.
     """
-    size = max(4, min(MAX_SIZE, batch, len(examples) // MIN_BATCHES) // 2 * 2)
+    size = max(4, min(MAX_SIZE, len(examples) // MIN_BATCHES) // 2 * 2)
     count = min(search.max_batches, max(MIN_BATCHES, len(examples) // size))
     network.module.eval()
     tolerance = HALF_TOLERANCE if any(map(is_half, network.module.parameters())) else TOLERANCE
     votes = {True: 0, False: 0, None: 0}
-    for rows in np.resize(random.permutation(len(examples)), (count, size)):
+    for rows in np.resize(np.random.default_rng().permutation(len(examples)), (count, size)):
         try:
             with torch.no_grad():
                 votes[differs_from_halves(network, examples, rows, tolerance)] += 1

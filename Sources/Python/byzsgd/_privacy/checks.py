@@ -62,8 +62,7 @@ def reject_unfit(network: Network, examples: Examples, request: GradientRequest)
                 f"{name or 'model'} ({type(part).__name__}): replace it by torch.nn.GroupNorm or torch.nn.LayerNorm"
             )
     with ModuleState(network).isolated():
-        search = EXHAUSTIVE if is_try(request) else THOROUGH
-        is_coupled = needs_whole_batch(network, examples, np.random.default_rng(), 32, search)
+        is_coupled = needs_whole_batch(network, examples, EXHAUSTIVE if is_try(request) else THOROUGH)
     if is_coupled:
         raise ProgramError(
             "training.privacy: the loss of an example depends on the others in its batch, but examples are computed "

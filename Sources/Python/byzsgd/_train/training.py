@@ -10,14 +10,12 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-import numpy as np
 import torch
 
 from .._data.alignment import Alignment
 from .._data.names import Names
 from .._data.shares import Worker
-from .._errors import FinalError, NoExamples, ProgramError, warn
-from .._model.batch_losses import needs_whole_batch
+from .._errors import NoExamples, ProgramError, warn
 from .._model.classes import ClassMetrics
 from .._model.examples import Examples
 from .._model.generators import seeded
@@ -55,8 +53,6 @@ class WorkerState:
     mechanism: Mechanism | None = None
     # Only if the program has one.
     optimizer: Optimizer | None = None
-    # None until the node asks for a smaller batch.
-    needs_whole_batch: bool | None = None
     # Whether each of the recent local steps was skipped.
     skipped: deque[bool] = field(default_factory=lambda: deque(maxlen=WINDOW))
 
@@ -132,8 +128,6 @@ class Training:
         if key not in self.workers:
             self.workers[key] = self.begin_worker(request)
         worker = self.workers[key]
-        if request.batch < request.full_batch and not self.may_reduce_batch(worker, request):
-            raise FinalError(f"worker-{key[0]} has the field work, but the loss needs whole batches; leave it out")
         own = worker.examples
         runtime = worker.runtime
         mechanism = worker.mechanism
@@ -235,15 +229,6 @@ class Training:
         if ("public", source) not in self.examples:
             self.examples["public", source] = load_public(self.program, request, self.bridge.names, own)
         return self.examples["public", source]
-
-    def may_reduce_batch(self, worker: WorkerState, request: GradientRequest) -> bool:
-        """Whether smaller batches train the same model."""
-        if worker.needs_whole_batch is None:
-            network = worker.runtime.network
-            network.load(request.parameters)
-            random = np.random.default_rng(request.site_seed())
-            worker.needs_whole_batch = needs_whole_batch(network, worker.examples, random, request.full_batch)
-        return not worker.needs_whole_batch
 
     def check_skipped(self, recent: deque[bool], losses: list[float]) -> None:
         """Limits the local steps that are skipped. The node itself notices steps of which all are."""

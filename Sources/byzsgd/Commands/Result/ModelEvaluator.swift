@@ -90,7 +90,7 @@ struct ModelEvaluator {
         return nil
       }
       return ModelMeasurement(Validation(result, step: step), on: .validation, of: ownNodes == nil ? nil : worker)
-    } catch  where topology.model.loop.outlivesTraining {
+    } catch  where topology.model.loop == .script {
       throw Failure(
         description: "\(error.inWords)\nA script validates at its first step. If you have no training data, let your "
           + "validation data stand in for them, or pass --test to use the script's test=")

@@ -92,8 +92,8 @@ struct StoppedRun {
     let getsNewKeys = record == nil && directory.site == nil && topology.areVectorsSigned && areListedForOwnKeys
     let setsCount = assignments.contains { $0.hasPrefix("workers.count=") || $0.hasPrefix("workers=") }
     let dropsList = setsCount && getsNewKeys && !topology.quorums.workers.hasGaps
-    // That topology always states a cooldown, even the default one.
-    return [topology.continuedCooldown] + (dropsList ? ["security=none", "workers.nodes=null"] : []) + assignments
+    // That topology always states all fields, even those with their default.
+    return topology.continuedFields + (dropsList ? ["security=none", "workers.nodes=null"] : []) + assignments
   }
 
   /// The summary of the run; nil unless it has completed all steps.
