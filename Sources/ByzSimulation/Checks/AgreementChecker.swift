@@ -8,7 +8,8 @@ struct AgreementChecker {
   /// Whether the plan has restarts, outages or cuts. The promises then hold only once the memories are repaired.
   private let hasFailures: Bool
   private let planEnd: VirtualTime
-  private let promptWorkers: [NodeID]
+  /// Without those whose program has failed or left, which no plan foresees.
+  var promptWorkers: Set<NodeID>
   /// The models that only some honest servers have reported so far.
   private var models: [Int: (model: Vector, reports: Int)] = [:]
   private let honestServers: Int
@@ -29,7 +30,7 @@ struct AgreementChecker {
     self.planEnd = planEnd
     hasFailures = !topology.schedule.deliversSoon
     honestServers = topology.quorums.serverIDs.count { topology.faults[$0] == nil }
-    promptWorkers = topology.promptWorkers
+    promptWorkers = Set(topology.promptWorkers)
   }
 
   /// Records that a node restarts.
@@ -41,9 +42,7 @@ struct AgreementChecker {
     switch action {
     case .report(.updated(let step, let model, let contributors, _, _)):
       if let flaw = note(model, of: step, at: time) { return flaw }
-      guard step > firstCompleteStep, let missing = promptWorkers.first(where: { !contributors.contains($0) }) else {
-        return nil
-      }
+      guard step > firstCompleteStep, let missing = promptWorkers.subtracting(contributors).min() else { return nil }
       return "completed step \(step - 1) without \(missing), which is honest and prompt"
     case .report(.adopted(let step, _, _)) where isUndisturbed:
       return "adopted the model of step \(step), which leaves its memory stale"

@@ -274,6 +274,7 @@ public final class Simulation {
         return try end(node, .crashed)
       }
       let hasLeft = draw == 0 && (sample.hasLeft || step >= topology.schedule.leaves[roster.id(node)] ?? .max)
+      if hasLeft { agreement?.promptWorkers.remove(roster.id(node)) }
       try feed(
         hasLeft ? .left(step: step) : .gradient(step: step, draw: draw, sample.gradient, loss: sample.loss), to: node)
     case .delivery(let delivery):
@@ -459,6 +460,7 @@ public final class Simulation {
     if isHonest[node] { reportUnconvicted() }
     settle(node)
     nodes[node].condition = .ended
+    agreement?.promptWorkers.remove(roster.id(node))
     if end != .finished { checker.lose(node) }
     try trace(.ended(end), at: node)
   }

@@ -203,13 +203,13 @@ def leak(task):
         raise ValueError(marker)
 """
     site.propose(top, "leak(task)")
-    assert f"ValueError: {MARKER}" in site.launch(status=1)
+    assert f"ValueError: {MARKER}" in site.launch()
     assert (site.path / f"run/nodes/worker-0/output/{MARKER}").exists()
     site("pack run beta.tar")
     assert MARKER.encode() not in (site.path / "beta.tar").read_bytes()
     with tarfile.open(site.path / "beta.tar") as archive:
         assert {"nodes/worker-0/summary.json", "nodes/server-0/metrics.jsonl"} <= set(archive.getnames())
-    assert MARKER not in site("collect topology.yaml beta=run --run-directory whole", 1)
+    assert MARKER not in site("collect topology.yaml beta=run --run-directory whole")
     assert not [path for path in (site.path / "whole").rglob("*.*") if MARKER.encode() in path.read_bytes()]
 
 
