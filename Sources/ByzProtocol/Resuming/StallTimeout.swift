@@ -72,20 +72,19 @@ struct StallTimeout {
     restart(at: time)
   }
 
-  /// The time since the last step, as far as a grace period for it fits into half of the timeout. A longer one would
-  /// let attackers prolong each new generation without end.
+  /// The time since the last step, as far as a grace period for it fits into half of that time, and of T. A longer one
+  /// would let attackers end each new generation, too, with the help of honest servers whose T is shorter.
   func timeSinceLastStep(at time: Duration) -> Duration {
-    min(time - (highestStepAt ?? .zero), timeoutWithQuorum / 2 / max(0.25, graceShare))
+    let stalled = time - (highestStepAt ?? .zero)
+    return min(stalled, min(stalled, timeout) / 2 / max(0.25, graceShare))
   }
 
   /// T, and in the first step the time for all nodes to start.
   private var timeout: Duration { limit + (highestStep == 0 ? startGrace : .zero) }
 
-  private var timeoutWithQuorum: Duration { timeout * (1 + 2 * graceShare / Self.usualSteps) }
-
   /// - Parameter grace: the server's own grace period; nil unless it has its quorum.
   func isOver(at time: Duration, grace: Duration? = nil) -> Bool {
-    time - since >= grace.map { max(timeoutWithQuorum, timeout + $0) } ?? timeout
+    time - since >= grace.map { max(timeout * (1 + 2 * graceShare / Self.usualSteps), timeout + $0) } ?? timeout
   }
 
   private mutating func updateLimit() {
