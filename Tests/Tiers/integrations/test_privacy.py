@@ -483,7 +483,7 @@ def test_no_topology_evades_the_limit(site, monkeypatch):
 
 
 def test_checkpoints_follow_the_reserve(site):
-    assert "every: 21" in site("check --all site.yaml --set checkpoint=null")
+    assert "checkpoints 3," in site("check site.yaml --set checkpoint=null --set training.privacy.reserve=0.05")
     assert "every: 20" in site("check --all site.yaml")
 
 
