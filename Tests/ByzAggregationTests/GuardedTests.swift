@@ -31,7 +31,8 @@ import Testing
   /// The outlier decides which honest value is the median.
   @Test func noInputOfAMedianIsUnused() {
     let result = rule.aggregate([0, 1, 9].map { Vector([$0]) }, tolerating: 1)
-    #expect(result.vector == Vector([1]) && result.selected == [0, 1, 2])
+    #expect(result.vector == Vector([1]))
+    #expect(result.selected == [0, 1, 2])
   }
 
   /// Beyond 16 inputs, a network sorts them. Beyond 16,384 elements, there are several chunks.

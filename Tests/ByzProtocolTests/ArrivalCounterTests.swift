@@ -30,7 +30,8 @@ import Testing
     }
     let found = try #require(arrivals.counts)
     let counts = (0..<4).compactMap { found[.worker($0)] }
-    #expect(counts.allSatisfy { $0.steps == 10 && $0.isPossible(in: 10) })
+    #expect(counts.allSatisfy { $0.steps == 10 })
+    #expect(counts.allSatisfy { $0.isPossible(in: 10) })
     #expect(counts.map(\.early) == [10, 10, 0, 0])
     #expect(counts.map(\.grace) == [0, 0, 10, 0])
     #expect(counts.map(\.late) == [0, 0, 0, 9])

@@ -79,7 +79,8 @@ import Testing
   @Test func moreMissingNodesAreAFailure() throws {
     try leaveAll(but: [.server(3), .server(1), .server(4)])
     let summary = try collect()
-    #expect(summary.outcome == .failed && summary.lost == ["server-1", "server-3", "server-4"])
+    #expect(summary.outcome == .failed)
+    #expect(summary.lost == ["server-1", "server-3", "server-4"])
     #expect(summary.reasons.first?.hasPrefix("lost server-1, server-3, server-4: a step needs 4 of 5 servers") == true)
   }
 

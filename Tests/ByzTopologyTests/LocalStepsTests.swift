@@ -105,7 +105,8 @@ import Testing
     }
     let topology = try topology("")
     let configuration = topology.protocolConfiguration
-    #expect(configuration.training.rate(at: 7) == 0.1 && configuration.training.gradientClip == nil)
+    #expect(configuration.training.rate(at: 7) == 0.1)
+    #expect(configuration.training.gradientClip == nil)
     let run = WorkloadRun(of: .worker(0), in: topology)
     #expect(run.localSteps == 4 && run.steps == 9)
     #expect(configuration.dimension == 10 && configuration.statistics == 4)

@@ -66,7 +66,8 @@ import Testing
     run.process.interrupt()
     if let process = files.process(of: "worker-3") { kill(process, SIGKILL) }
     let result = try run.wait()
-    #expect(result.status == 0 && result.output.ranges(of: "completed: 12 steps").count == 1, "\(result)")
+    #expect(result.status == 0, "\(result)")
+    #expect(result.output.ranges(of: "completed: 12 steps").count == 1, "\(result)")
     try expectCertifiedModel("\(result)")
   }
 
@@ -85,6 +86,7 @@ import Testing
       "{model: {python: own.py, step_limit_ms: 2000}, training: {steps: 2, evaluate_every: 2}, "
         + "servers: {count: 1}, workers: {count: 1}}"
     ).wait()
-    #expect(result.status == 0 && result.output.contains("took longer than step_limit_ms"), "\(result)")
+    #expect(result.status == 0, "\(result)")
+    #expect(result.output.contains("took longer than step_limit_ms"), "\(result)")
   }
 }
