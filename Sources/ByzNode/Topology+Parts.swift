@@ -10,9 +10,11 @@ extension Topology {
 
   /// What the faulty nodes know of each other if they get honest momentums through `channel`.
   package func faultPlan(channel: FaultPlan.Channel) -> FaultPlan {
-    FaultPlan(faults, channel: channel, on: model.trainedTensors) {
+    var plan = FaultPlan(faults, channel: channel, on: model.trainedTensors) {
       CustomFunctions.shared.call($0, of: $1, knowing: $2)
     }
+    plan.slowLinks = schedule.slowLinks
+    return plan
   }
 
   /// The initial state machine of `id`, wrapped in its fault if it has one. Real and simulated nodes use the same.

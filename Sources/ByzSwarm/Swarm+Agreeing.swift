@@ -8,9 +8,11 @@ extension Swarm {
   /// The random scenario of `seed` whose servers agree on inputs. In half of them, faults also attack signatures.
   ///
   /// Three of five are timely and have no failures (`Topology.isTimely`). One of five is timely apart from restarts,
-  /// outages and cuts. The others are as hostile as those of `scenario(seed:steps:isAgreed:)`.
-  static func agreeingScenario(seed: UInt64, steps: Int? = nil) -> Topology {
+  /// outages and cuts. The others are as hostile as those of `scenario(seed:steps:isAgreed:servers:)`.
+  static func agreeingScenario(seed: UInt64, steps: Int? = nil, servers: Int? = nil) -> Topology {
     var draw = Draw(seed: seed)
+    draw.kind = .agreed
+    draw.serverCount = servers
     var own = draw.stream(.agreement)
     draw.reliesOnSignatures = own.happens(0.5)
     let steps = steps ?? own.length()
@@ -31,14 +33,13 @@ extension Swarm {
 }
 
 extension Draw {
-  /// Mostly five servers, since relays take long with two Byzantine ones.
+  /// Mostly four or five servers, since relays take long with two Byzantine ones.
   fileprivate mutating func agreeingQuorums() -> Quorums {
-    let byzantineServers = happens(0.15) ? 2 : 1
+    let servers = servers(tolerating: happens(0.15) ? 2 : 1)
     let byzantineWorkers = pick([0, 1, 1, 2, 2, 2])
-    let servers = count(from: 3 * byzantineServers + 2, to: 9)
     let workers = count(from: 3 * byzantineWorkers + 1, to: 10)
     return Quorums(
-      servers: (servers, byzantineServers), workers: (workers, byzantineWorkers),
+      servers: servers, workers: (workers, byzantineWorkers),
       workerQuorum: happens(0.8) ? nil : 2 * byzantineWorkers + 1)
   }
 

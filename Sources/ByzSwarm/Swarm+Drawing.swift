@@ -13,8 +13,11 @@ extension Swarm {
   ///   - seed: determines the scenario, and is the seed of the run.
   ///   - steps: the number of steps; by default 100, or fewer in one of ten scenarios.
   ///   - isAgreed: whether the protocol is `agreed` instead of `paper`.
-  public static func scenario(seed: UInt64, steps: Int? = nil, isAgreed: Bool = false) -> Topology {
+  ///   - servers: n_ps of an agreed scenario; drawn if nil.
+  public static func scenario(seed: UInt64, steps: Int? = nil, isAgreed: Bool = false, servers: Int? = nil) -> Topology {
     var draw = Draw(seed: seed)
+    draw.kind = isAgreed ? .agreed : .paper
+    draw.serverCount = servers
     draw.reliesOnSignatures = isAgreed
     let quorums = draw.quorums()
     var topology = scenario(seed: seed, steps: steps, of: quorums, continuing: draw)
@@ -43,6 +46,7 @@ extension Swarm {
     var sites = draw.stream(.sites)
     training.localSteps = slowness.localSteps()
     schedule.bandwidth = slowness.bandwidth(dimension: dimension)
+    if draw.kind == .agreed { schedule.slowLinks = slowness.slowLinks(among: quorums.nodeIDs) }
     draw.addOutages(to: &schedule, &settings, quorums, steps: steps)
     draw.addLeaves(to: &schedule, quorums, faults: faults, steps: steps)
     sites.addSpeeds(to: &schedule, &training, &settings, quorums)
@@ -65,7 +69,10 @@ struct Draw {
   /// Whether quorums need every honest node. Faulty nodes are then honest to some nodes only, and may fall silent
   /// together. This tests how servers catch up.
   let isTight: Bool
-  /// Whether faults attack signatures, and servers may be so few that only signed models prevent a stall.
+  var kind = ProtocolKind.paper
+  /// n_ps; nil to draw it.
+  var serverCount: Int?
+  /// Whether faults attack signatures.
   var reliesOnSignatures = false
   /// The share of the run after which colluding nodes attack.
   private let attackStart: Double
@@ -108,7 +115,7 @@ extension Draw {
   /// A part of a scenario that has its own generator, so that the rest of a seed's scenario does not depend on it.
   enum Stream: UInt64 {
     case slowness = 2
-    case outages, equivocations, leaves, sites, reboots, stories, endings, agreement, length
+    case outages, equivocations, leaves, sites, reboots, stories, endings, agreement, length, servers
   }
 
   /// Starts the draws of `stream`.
@@ -126,6 +133,12 @@ extension Draw {
     guard integer(0...3) == 0 else { return nil }
     let milliseconds = 0.5 * Double(1 << integer(0...5))
     return Double(32 * dimension) / (milliseconds * 1000)
+  }
+
+  /// In one of five scenarios, some links are slow in one direction.
+  mutating func slowLinks(among nodes: [NodeID]) -> [Schedule.SlowLinks] {
+    guard happens(0.2) else { return [] }
+    return [Schedule.SlowLinks(from: some(of: nodes), to: some(of: nodes), delay: milliseconds(upTo: 400))]
   }
 
   /// In one of four scenarios all nodes stop once or twice, and half of the nodes that crash alone keep their disk.
@@ -248,17 +261,26 @@ extension Draw {
     let byzantineServers = isTight ? 2 : pick([0, 1, 1, 1, 1, 1, 1, 2, 2, integer(0...maxByzantine)])
     let byzantineWorkers =
       isTight ? pick(reliesOnSignatures ? [0, 1, 1, 1] : [0, 0, 0, 1]) : pick([0, 1, 1, 1, 2, 2, integer(0...6)])
-    let servers = isTight ? minServers(tolerating: byzantineServers) : count(from: 3 * byzantineServers + 2, to: 14)
+    let votes = kind == .agreed && (byzantineServers > 0 || serverCount != nil)
+    let servers =
+      votes
+      ? servers(tolerating: isTight ? integer(1...2) : byzantineServers)
+      : (isTight ? 4 * byzantineServers + 1 : count(from: 3 * byzantineServers + 2, to: 14), byzantineServers)
     let workers = count(from: 3 * byzantineWorkers + 1, to: 20)
-    let serverQuorum = quorum(2 * byzantineServers + 2, servers - byzantineServers)
     return Quorums(
-      servers: (servers, byzantineServers), workers: (workers, byzantineWorkers),
-      serverQuorum: reliesOnSignatures && byzantineServers > 0 ? nil : serverQuorum,
+      servers: servers, workers: (workers, byzantineWorkers),
+      serverQuorum: votes ? nil : quorum(2 * byzantineServers + 2, servers.0 - byzantineServers),
       workerQuorum: quorum(2 * byzantineWorkers + 1, workers - byzantineWorkers))
   }
 
-  /// The fewest servers that do not have the known stall.
-  func minServers(tolerating byzantine: Int) -> Int { reliesOnSignatures ? 3 * byzantine + 2 : 4 * byzantine + 1 }
+  /// n_ps and f_ps: any size that does not have the known stall, but mostly a small one.
+  func servers(tolerating byzantine: Int) -> (count: Int, byzantine: Int) {
+    if let serverCount { return (serverCount, min((serverCount - 1) / 3, Quorums.maxByzantineForAgreement)) }
+    var draw = stream(.servers)
+    let fewest = kind == .agreed ? kind.minServers(tolerating: byzantine) : 4 * byzantine + 1
+    // The two smallest sizes are equally common.
+    return (draw.happens(0.4) ? fewest : draw.count(from: fewest + 1, to: 14), byzantine)
+  }
 
   mutating func count(from low: Int, to high: Int) -> Int {
     var count = low

@@ -14,17 +14,17 @@ extension Swarm {
     public var withPromptWorkers = 0
     /// The total number of steps.
     public var steps = 0
-    /// In the order of their seeds, without known stalls.
+    /// In the order of their seeds.
     public var findings: [Finding] = []
-    /// Scenarios that stalled as the protocol permits, see `Finding.isKnownStall`.
-    public var knownStalls: [Finding] = []
+    /// The seeds of the scenarios that stalled as the protocol permits, in ascending order.
+    public var excusedStalls: [StallExcuse: [UInt64]] = [:]
 
-    fileprivate mutating func add(_ finding: Finding?, _ topology: Topology) {
+    fileprivate mutating func add(_ verdict: Verdict) {
       scenarios += 1
-      if !topology.promptWorkers.isEmpty { withPromptWorkers += 1 }
-      steps += topology.training.steps
-      guard let finding else { return }
-      if finding.isKnownStall { knownStalls.append(finding) } else { findings.append(finding) }
+      if !verdict.topology.promptWorkers.isEmpty { withPromptWorkers += 1 }
+      steps += verdict.topology.training.steps
+      if let finding = verdict.finding { findings.append(finding) }
+      if let excuse = verdict.excusedStall { excusedStalls[excuse, default: []].append(verdict.topology.seed) }
     }
   }
 
@@ -33,11 +33,12 @@ extension Swarm {
   /// - Parameters:
   ///   - seeds: the seed of each scenario.
   ///   - steps: the number of steps of each scenario; drawn if nil.
+  ///   - servers: n_ps of each `agreed` or `hostile` scenario; drawn if nil.
   ///   - hooks: changes to all nodes.
   ///   - stopAfter: the number of findings after which no further scenario starts.
   ///   - observe: receives the progress, from one thread at a time, and returns whether to continue.
   package static func test(
-    _ kind: Kind = .paper, seeds: Range<UInt64>, steps: Int? = nil, hooks: Simulation.Hooks = .identity,
+    _ kind: Kind = .paper, seeds: Range<UInt64>, steps: Int? = nil, servers: Int? = nil, hooks: Simulation.Hooks = .identity,
     stopAfter: Int = 1, observe: @escaping @Sendable (Tally) -> Bool
   ) -> Tally {
     let next = Mutex(seeds.makeIterator())
@@ -45,9 +46,9 @@ extension Swarm {
     let processors = ProcessInfo.processInfo.activeProcessorCount
     DispatchQueue.concurrentPerform(iterations: processors) { _ in
       while let seed = next.withLock({ $0.next() }) {
-        let (topology, finding) = test(kind, seed: seed, steps: steps, hooks: hooks)
+        let verdict = test(kind, seed: seed, steps: steps, servers: servers, hooks: hooks)
         let shouldContinue = tally.withLock { state in
-          state.tally.add(finding, topology)
+          state.tally.add(verdict)
           if state.tally.findings.count >= stopAfter || !observe(state.tally) { state.isStopped = true }
           return !state.isStopped
         }
@@ -56,7 +57,7 @@ extension Swarm {
     }
     return tally.withLock { state in
       state.tally.findings.sort { $0.seed < $1.seed }
-      state.tally.knownStalls.sort { $0.seed < $1.seed }
+      state.tally.excusedStalls = state.tally.excusedStalls.mapValues { $0.sorted() }
       return state.tally
     }
   }

@@ -110,6 +110,7 @@ extension Schedule {
     reduce(loss != nil) { $0.loss = nil }
     reduce(bandwidth != nil) { $0.bandwidth = nil }
     for node in slow.keys.sorted() { reduce(true) { $0.slow[node] = nil } }
+    reduce(!slowLinks.isEmpty) { $0.slowLinks = [] }
     for index in cuts.indices { reduce(true) { $0.cuts.remove(at: index) } }
     for index in restarts.indices { reduce(true) { $0.restarts.remove(at: index) } }
     for index in outages.indices { reduce(true) { $0.outages.remove(at: index) } }
@@ -131,6 +132,9 @@ extension Schedule {
   fileprivate func among(_ quorums: Quorums) -> Schedule {
     var schedule = self
     schedule.slow = slow.filter { quorums.contains($0.key) }
+    schedule.slowLinks = slowLinks.map {
+      SlowLinks(from: $0.senders.filter(quorums.contains), to: $0.receivers.filter(quorums.contains), delay: $0.delay)
+    }.filter { !$0.senders.isEmpty && !$0.receivers.isEmpty }
     schedule.restarts = restarts.filter { quorums.contains($0.node) }
     schedule.workerGradients = workerGradients.filter { quorums.contains($0.key) }
     for index in outages.indices { schedule.outages[index].joining = outages[index].joining.filter(quorums.contains) }

@@ -15,8 +15,9 @@ extension Draw {
     topology.settings.retryMilliseconds = pick([10, 20])
     topology.settings.checkpointEvery = max(1, topology.training.steps / pick([4, 10]))
     var ending = stream(.endings)
-    switch integer(0...(reliesOnSignatures ? 4 : 2)) {
+    switch integer(0...(kind == .agreed ? 4 : 2)) {
     case _ where ending.happens(0.3): ending.cutLinksAtTheEnd(in: &topology)
+    case _ where kind == .agreed && ending.happens(0.25): driveWedge(in: &topology)
     case 0: leaveBeforeOutages(in: &topology)
     case 1: restartServersInTurn(in: &topology)
     case 2: restartAllButFewServers(in: &topology)
@@ -30,9 +31,9 @@ extension Draw {
     let byzantine = integer(1...2)
     let workers = (count: 3 * byzantine + integer(1...5), byzantine: byzantine)
     topology.quorums =
-      happens(0.5) && !reliesOnSignatures
+      happens(0.5) && kind == .paper
       ? Quorums(servers: (1, 0), workers: workers, workerQuorum: workers.count)
-      : Quorums(servers: (5, 1), workers: workers, workerQuorum: 2 * byzantine + 1)
+      : Quorums(servers: servers(tolerating: integer(1...2)), workers: workers, workerQuorum: 2 * byzantine + 1)
     let quorums = topology.quorums
     for worker in shuffled(quorums.workerIDs).prefix(integer(1...quorums.spareWorkers)) {
       topology.schedule.leaves[worker] = integer(0...topology.training.steps / 3)
@@ -64,31 +65,42 @@ extension Draw {
     topology.restart(others, at: time(within: topology.duration), after: milliseconds(upTo: 200))
   }
 
-  /// Two honest servers stop, and some steps later all honest nodes. One server returns long after the others, while
+  /// f honest servers stop, and some steps later all honest nodes. One server returns long after the others, while
   /// the attackers replay signed models.
   private mutating func stopServersAtDifferentSteps(in topology: inout Topology) {
-    let honest = chooseServers(playing: "divide", byzantine: 2, in: &topology)
+    let honest = chooseServers(playing: "divide", byzantine: integer(1...2), in: &topology)
+    let byzantine = topology.quorums.servers.byzantine
     let period = Double(topology.settings.checkpointEvery) * topology.schedule.gradient
     let first = time(within: topology.duration / 2)
     let second = first + time(within: period)
     let absence = milliseconds(upTo: 200)
-    topology.restart(honest[..<2], at: first, after: second - first + absence)
-    topology.restart(honest[2...].dropLast() + topology.quorums.workerIDs, at: second, after: absence)
+    topology.restart(honest[..<byzantine], at: first, after: second - first + absence)
+    topology.restart(honest[byzantine...].dropLast() + topology.quorums.workerIDs, at: second, after: absence)
     topology.restart(honest.suffix(1), at: second, after: absence + topology.longAbsence)
   }
 
-  /// Nodes linger only briefly, and one is cut off for longer than that just before the last step. A Byzantine server
-  /// says that it is done, and withholds its final model from some or all workers.
+  /// Attackers delay some links, and use that to keep the honest servers apart.
+  private mutating func driveWedge(in topology: inout Topology) {
+    let quorums = Quorums(servers: servers(tolerating: integer(1...2)), workers: pick([(4, 1), (7, 2)]))
+    topology.quorums = quorums
+    let wedge = FaultSpecification(name: "wedge", parameters: pick([[:], [:], ["pause": 2], ["withhold": 0]]))
+    for node in quorums.serverIDs.suffix(quorums.servers.byzantine) + quorums.workerIDs.suffix(quorums.workers.byzantine) {
+      topology.faults[node] = wedge
+    }
+    topology.schedule.slowLinks = [.forWedge(in: quorums, delay: pick([100, 1000, 3000]))]
+  }
+
+  /// Nodes linger only briefly, and a worker or up to f servers are cut off for longer than that just before the last
+  /// step. The Byzantine servers say that they are done, and withhold their final model from some or all workers.
   private mutating func cutLinksAtTheEnd(in topology: inout Topology) {
     let steps = topology.training.steps
-    let hasOneServer = happens(0.25) && !reliesOnSignatures
-    topology.quorums = Quorums(servers: hasOneServer ? (1, 0) : (5, 1), workers: pick([(4, 1), (7, 2)]))
-    var honest = topology.quorums.serverIDs
-    if !hasOneServer {
-      let toNone = FaultSpecification(name: "silent", parameters: ["from": Double(steps)])
-      let toSome = FaultSpecification(name: "partial", parameters: ["share": 0.5, "step": Double(steps)])
-      topology.faults[honest.removeLast()] = pick([toNone, toSome])
-    }
+    let servers = happens(0.25) && kind == .paper ? (1, 0) : servers(tolerating: integer(1...2))
+    topology.quorums = Quorums(servers: servers, workers: pick([(4, 1), (7, 2)]))
+    let byzantine = topology.quorums.servers.byzantine
+    let honest = topology.quorums.serverIDs.dropLast(byzantine)
+    let toNone = FaultSpecification(name: "silent", parameters: ["from": Double(steps)])
+    let toSome = FaultSpecification(name: "partial", parameters: ["share": 0.5, "step": Double(steps)])
+    for server in topology.quorums.serverIDs.suffix(byzantine) { topology.faults[server] = pick([toNone, toSome, toSome]) }
     topology.settings.lingerMilliseconds = pick([200, 500])
     // With fixed delays, the time of the last step is known well enough.
     let delay = 0.1
@@ -96,16 +108,17 @@ extension Draw {
     let step = topology.schedule.gradient + 2 * delay
     let from = (Double(steps) * step - time(within: step)).rounded(.down)
     let length = pick([1.5, 2, 3]) * Double(topology.settings.lingerMilliseconds)
-    let node = happens(0.6) ? pick(honest) : pick(topology.quorums.workerIDs)
+    let nodes = happens(0.6) ? shuffled(Array(honest)).prefix(max(1, byzantine)) : [pick(topology.quorums.workerIDs)]
     topology.schedule.cuts = [
       Schedule.Cut(
-        [node], from: from, to: from + length, direction: pick(Schedule.Cut.Direction.allCases), isLossy: true)
+        Set(nodes), from: from, to: from + length, direction: pick(Schedule.Cut.Direction.allCases), isLossy: true)
     ]
   }
 
-  /// Gives the run the fewest servers that do not have the known stall, and returns the honest ones in a drawn order.
+  /// Draws the servers of the run, and returns the honest ones in a drawn order.
   private mutating func chooseServers(playing fault: String, byzantine: Int, in topology: inout Topology) -> [NodeID] {
-    topology.quorums = Quorums(servers: (minServers(tolerating: byzantine), byzantine), workers: (4, 1))
+    topology.quorums = Quorums(servers: servers(tolerating: byzantine), workers: (4, 1))
+    let byzantine = topology.quorums.servers.byzantine
     let servers = shuffled(topology.quorums.serverIDs)
     for server in servers.prefix(byzantine) { topology.faults[server] = FaultSpecification(name: fault) }
     return Array(servers.dropFirst(byzantine))

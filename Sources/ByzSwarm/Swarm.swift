@@ -40,29 +40,40 @@ public enum Swarm {
     case hostile
 
     /// The command that runs one scenario of this kind.
-    func command(seed: UInt64, steps: Int?) -> String {
+    func command(seed: UInt64, steps: Int?, servers: Int? = nil) -> String {
       "byzsgd-bench swarm 1 --kind \(rawValue) --seed \(seed)" + (steps.map { " --steps \($0)" } ?? "")
+        + (servers.map { " --servers \($0)" } ?? "")
     }
   }
 
-  static func scenario(of kind: Kind, seed: UInt64, steps: Int? = nil) -> Topology {
+  /// - Parameter servers: n_ps of an `agreed` or `hostile` scenario; drawn if nil.
+  static func scenario(of kind: Kind, seed: UInt64, steps: Int? = nil, servers: Int? = nil) -> Topology {
     var draw = Draw(seed: seed).stream(.length)
     switch kind {
     case .synchronous: return synchronousScenario(seed: seed, steps: steps)
-    case .agreed: return agreeingScenario(seed: seed, steps: steps)
+    case .agreed: return agreeingScenario(seed: seed, steps: steps, servers: servers)
     case .paper: return scenario(seed: seed, steps: steps)
-    case .hostile: return scenario(seed: seed, steps: steps ?? draw.length(), isAgreed: true)
+    case .hostile: return scenario(seed: seed, steps: steps ?? draw.length(), isAgreed: true, servers: servers)
     case .mixed:
       let kind: Kind = draw.happens(0.7) ? .agreed : draw.pick([.paper, .synchronous, .hostile])
       return scenario(of: kind, seed: seed, steps: steps ?? draw.length())
     }
   }
 
-  /// Runs the scenario of `seed`. Returns it, and a finding if it violates an invariant.
+  /// What has become of a scenario.
+  package struct Verdict {
+    let topology: Topology
+    /// Nil unless it violates an invariant.
+    let finding: Finding?
+    /// Nil unless it has stalled as the protocol permits.
+    let excusedStall: StallExcuse?
+  }
+
+  /// Runs the scenario of `seed`.
   package static func test(
-    _ kind: Kind = .paper, seed: UInt64, steps: Int? = nil, hooks: Simulation.Hooks = .identity
-  ) -> (Topology, Finding?) {
-    let topology = scenario(of: kind, seed: seed, steps: steps)
+    _ kind: Kind = .paper, seed: UInt64, steps: Int? = nil, servers: Int? = nil, hooks: Simulation.Hooks = .identity
+  ) -> Verdict {
+    let topology = scenario(of: kind, seed: seed, steps: steps, servers: servers)
     let result = run(topology, hooks: hooks, endsAtViolation: true)
     var violations = result.violations
     if violations.isEmpty, seed % repeatedScenarios == 0, run(topology, hooks: hooks).digest != result.digest {
@@ -71,7 +82,9 @@ public enum Swarm {
           invariant: .determinism, time: result.end, node: nil,
           message: "a second run with the same seed had other events"))
     }
-    return (topology, violations.isEmpty ? nil : Finding(seed: seed, topology: topology, violations: violations))
+    let finding = violations.isEmpty ? nil : Finding(seed: seed, topology: topology, violations: violations)
+    let excuse = finding?.isKnownStall == true ? .knownStall : result.excusedStall
+    return Verdict(topology: topology, finding: excuse == .knownStall ? nil : finding, excusedStall: excuse)
   }
 
   package static func run(

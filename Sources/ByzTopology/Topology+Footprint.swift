@@ -101,7 +101,7 @@ extension Topology {
     counts.computed = results + remembered
     // The models of R steps and of their gathers, and one that is being evaluated.
     counts.retained = retained * (1 + rounded) + (retained * gathersPerStep).rounded(.up) + 1
-    if protocolConfiguration.forwardsCheckpoints { counts.retained += Double(Checkpoint.kept) }
+    if protocolConfiguration.hasFewServers { counts.retained += Double(Checkpoint.kept) }
     counts.transientPerStep =
       workers * travelling + results + rounded + remembered + gathersPerStep * (gathered + 1 + remembered)
     counts.retainedPerStep = 1 + rounded + gathersPerStep

@@ -27,6 +27,9 @@ struct SwarmCommand: Command {
   @Option(help: "The steps of each scenario. Default: a drawn number, up to 100.")
   var steps: Int?
 
+  @Option(help: "The servers of each agreed or hostile scenario, from 4 to 14. Default: a drawn number.")
+  var servers: Int?
+
   @Flag(help: "Run all scenarios, and print those that fail without reducing them.")
   var keepGoing = false
 
@@ -40,8 +43,12 @@ struct SwarmCommand: Command {
       try require(steps > 0, "--steps must be at least 1")
       try requireSimulable(steps, of: "--steps")
     }
+    if let servers {
+      try require(kind == .agreed || kind == .hostile, "--servers needs --kind agreed or --kind hostile")
+      try require((4...14).contains(servers), "--servers must be from 4 to 14")
+    }
     return try SwarmTest.run(
-      kind, count: scenarios, seed: UInt64(seed), steps: steps, keepsGoing: keepGoing,
+      kind, count: scenarios, seed: UInt64(seed), steps: steps, servers: servers, keepsGoing: keepGoing,
       display: Display(isQuiet: output.quiet),
       printingJSON: output.json)
   }

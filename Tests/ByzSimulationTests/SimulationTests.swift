@@ -144,8 +144,9 @@ private let rough = Schedule(
 
   /// The swarm test itself repeats every fiftieth scenario.
   @Test(arguments: [0, 50, 100]) func scenariosAreDeterministic(seed: UInt64) {
-    let (topology, finding) = Swarm.test(seed: seed, steps: 20)
-    #expect(finding?.violations.contains { $0.invariant == .determinism } != true)
+    let verdict = Swarm.test(seed: seed, steps: 20)
+    let topology = verdict.topology
+    #expect(verdict.finding?.violations.contains { $0.invariant == .determinism } != true)
     #expect(Swarm.run(topology).digest == Swarm.run(topology).digest)
   }
 }

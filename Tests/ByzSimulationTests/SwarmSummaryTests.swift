@@ -7,7 +7,7 @@ import Testing
     let finding = SwarmTest.Summary.Finding(seed: 7, invariants: [], violations: ["stalled"], topology: "seed: 7\n")
     let summary = SwarmTest.Summary(
       outcome: .failed, kind: .hostile, firstSeed: 5, scenarios: 3, withPromptWorkers: 0, steps: 120, wallSeconds: 1,
-      stepsPerSecond: 120, findings: [finding], knownStalls: [])
+      stepsPerSecond: 120, findings: [finding], excusedStalls: [])
     let text = summary.text(length: 40)
     #expect(text.hasPrefix("seed 7: byzsgd-bench swarm 1 --kind hostile --seed 7 --steps 40\n"), "\(text)")
     #expect(text.contains("byzsgd simulate --trace /dev/stdin <<'END'\nseed: 7\nEND\n"), "\(text)")

@@ -105,9 +105,10 @@ private let reversed = FaultSpecification(name: "reversed")
 
   /// The swarm test itself repeats every fiftieth scenario.
   @Test(arguments: [0, 1, 2, 3, 50, 51] as [UInt64]) func scenariosAreDeterministic(seed: UInt64) throws {
-    let (topology, finding) = Swarm.test(.synchronous, seed: seed, steps: 20)
+    let verdict = Swarm.test(.synchronous, seed: seed, steps: 20)
+    let topology = verdict.topology
     #expect(topology == Swarm.synchronousScenario(seed: seed, steps: 20))
-    #expect(finding?.violations.contains { $0.invariant == .determinism } != true)
+    #expect(verdict.finding?.violations.contains { $0.invariant == .determinism } != true)
     let one = watch(topology)
     let other = watch(topology)
     #expect(one.occurrences.map(\.description) == other.occurrences.map(\.description))

@@ -11,7 +11,7 @@ import Testing
   /// The first scenario that finds `bug`.
   private func finding(of bug: PlantedBug) throws -> Swarm.Finding {
     for seed in 0..<200 as Range<UInt64> {
-      if let finding = Swarm.test(seed: seed, steps: 40, hooks: bug.hooks).1, !finding.isKnownStall { return finding }
+      if let finding = Swarm.test(seed: seed, steps: 40, hooks: bug.hooks).finding { return finding }
     }
     return try #require(nil, "no scenario finds \(bug)")
   }

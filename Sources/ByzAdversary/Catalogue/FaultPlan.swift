@@ -24,6 +24,8 @@ public struct FaultPlan: Sendable {
   let call: CustomFunction.Call?
   /// The trained tensors of the model.
   let tensors: [ParameterShape]
+  /// The links that the attackers delay in a simulated run.
+  public var slowLinks: [Schedule.SlowLinks] = []
   let forgeries = ForgeryCache()
 
   /// The plan of a run. By default all nodes are honest.

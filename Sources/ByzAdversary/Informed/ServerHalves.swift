@@ -10,8 +10,10 @@ struct ServerHalves: Sendable {
   static let withhold = Parameter.integer(
     "withhold", nil, in: 0...1, "1 to send nothing in place of the second of two vectors; by default 1 in a signed run")
 
-  /// The smaller half. All other servers get the first vector.
+  /// The honest servers at the end of slow links, or else the smaller half. All other servers get the first vector.
   let second: [NodeID]
+  /// Whether slow links keep messages from the second half.
+  let isSecondCutOff: Bool
   /// The honest workers that are shown the second half. They are as many as MDA leaves out.
   let minority: [NodeID]
   private let setting: FaultSetting
@@ -22,7 +24,9 @@ struct ServerHalves: Sendable {
   init(_ setting: FaultSetting) {
     self.setting = setting
     let honest = setting.honestServers
-    second = Array(honest.suffix(honest.count / 2))
+    let delayed = honest.filter { server in setting.faultPlan.slowLinks.contains { $0.receivers.contains(server) } }
+    isSecondCutOff = !delayed.isEmpty && delayed != honest
+    second = isSecondCutOff ? delayed : Array(honest.suffix(honest.count / 2))
     let quorums = setting.configuration.quorums
     minority = Array(setting.faultPlan.honestWorkers(in: quorums).suffix(quorums.workers.byzantine))
   }

@@ -9,8 +9,17 @@ import ByzText
 ///    the poisoned one.
 /// 3. In gathers, the servers side with each receiver's own half, so that the halves stay apart.
 /// 4. In the last gather, they side with the poisoned half.
+///
+/// Agreed inputs defeat this, unless slow links keep some honest servers' messages from the second half. The servers
+/// then send that half their votes, so that its deadlines run, but no relays or decisions, so that it gives up each
+/// agreement. In gathers, only that half gets their model.
 struct Wedge: Sendable {
-  static let parameters = [Parameter.push(1.5, "the workers' shift, in standard deviations"), ServerHalves.withhold]
+  static let parameters: [Parameter] = [
+    .push(1.5, "the workers' shift, in standard deviations"),
+    .integer("turn", nil, in: 1...1e9, "servers also side with the poisoned half in every so many gathers"),
+    .integer("pause", nil, in: 2...1e9, "it rests in every so many gathers, and in the steps before them"),
+    ServerHalves.withhold,
+  ]
 
   private let setting: FaultSetting
   private let halves: ServerHalves
@@ -29,26 +38,63 @@ struct Wedge: Sendable {
   var fault: any Fault {
     if setting.node.role == .server { return OnServer(attack: self) }
     let push = setting.float("push")
-    return halves.pushing { _, honest, _ in
-      let unit = signs.signs(times: honest.deviation)
-      return (honest.mean.adding(push, times: unit), honest.mean.adding(-push, times: unit))
+    var attack = halves.pushing { observed, honest, _ in
+      let shift = signs.signs(times: honest.deviation).scaled(by: rests(at: observed.step) ? 0 : push)
+      return (honest.mean.adding(1, times: shift), honest.mean.adding(-1, times: shift))
     }
+    if halves.withholds { attack.omittedServers = { rests(at: $0) ? [] : halves.second } }
+    return attack
+  }
+
+  private func rests(at step: Int) -> Bool { isNextGather(from: step, aMultipleOf: "pause") }
+
+  private func isNextGather(from step: Int, aMultipleOf parameter: String) -> Bool {
+    let number = step / setting.configuration.training.gatherEvery + 1
+    return setting.optional(parameter).map { number.isMultiple(of: Int($0)) } ?? false
+  }
+
+  /// What a server does in place of `action`, which sends its model for the gather of `step`.
+  private func gathering(_ action: Action, at step: Int) -> [Action] {
+    let training = setting.configuration.training
+    if step + training.gatherEvery >= training.steps || isNextGather(from: step, aMultipleOf: "turn") {
+      return halves.shifting(action, against: signs)
+    }
+    guard halves.isSecondCutOff else { return halves.shifting(action, against: signs, except: halves.second) }
+    let first = setting.configuration.quorums.serverIDs.filter { !halves.second.contains($0) }
+    return halves.shifting(action, against: signs.scaled(by: -1), except: first)
   }
 
   private struct OnServer: Fault {
     let attack: Wedge
 
     func rewrite(_ action: Action) -> [Action] {
-      let training = attack.setting.configuration.training
-      switch action {
-      case .send(.vector(.model, _, _), _):
-        return attack.halves.shifting(action, against: attack.signs.scaled(by: -1))
-      case .send(.vector(.gatherModel, let step, _), _):
-        let isLast = step + training.gatherEvery >= training.steps
-        return attack.halves.shifting(action, against: attack.signs, except: isLast ? [] : attack.halves.second)
+      guard case .send(let message, let receivers) = action, let step = message.step, !attack.rests(at: step) else {
+        return [action]
+      }
+      let halves = attack.halves
+      switch message {
+      case .vector(.model, _, _):
+        return halves.shifting(action, against: attack.signs.scaled(by: -1))
+      case .vector(.gatherModel, _, _):
+        return attack.gathering(action, at: step)
+      case .agreement(var vote) where halves.isSecondCutOff:
+        vote.rounds = Array(vote.rounds.prefix(1))
+        vote.decision = nil
+        return action.restricted { !halves.second.contains($0) }
+          + Action.send(.agreement(vote), to: receivers).restricted(to: halves.second.contains)
       default:
         return [action]
       }
     }
+  }
+}
+
+extension Schedule.SlowLinks {
+  /// The links that `wedge` needs if the last f servers attack: the messages of the first f servers are late at the
+  /// last f honest ones, and at all workers.
+  package static func forWedge(in quorums: Quorums, delay: Double) -> Self {
+    let byzantine = quorums.servers.byzantine
+    let honest = quorums.serverIDs.dropLast(byzantine)
+    return Self(from: honest.prefix(byzantine), to: honest.suffix(byzantine) + quorums.workerIDs, delay: delay)
   }
 }

@@ -21,6 +21,8 @@ public struct Schedule: Hashable, Sendable {
   public var loss: Loss?
   /// The additional delay of every message to and from a slow node.
   public var slow: [NodeID: Double]
+  /// The links on which messages have an additional delay.
+  public var slowLinks: [SlowLinks] = []
   /// Network partitions.
   public var cuts: [Cut]
   /// Nodes that crash and restart.
@@ -51,6 +53,19 @@ public struct Schedule: Hashable, Sendable {
     public init(share: Double, again: Double) {
       self.share = share
       self.again = again
+    }
+  }
+
+  /// Every message from one of `senders` to one of `receivers` takes `delay` longer. Replies are not delayed.
+  public struct SlowLinks: Hashable, Sendable {
+    public let senders: Set<NodeID>
+    public let receivers: Set<NodeID>
+    public let delay: Double
+
+    public init(from senders: some Sequence<NodeID>, to receivers: some Sequence<NodeID>, delay: Double) {
+      self.senders = Set(senders)
+      self.receivers = Set(receivers)
+      self.delay = delay
     }
   }
 

@@ -123,12 +123,9 @@ public struct ProtocolConfiguration: Sendable {
   /// f_ps + 1, so that one of as many servers is honest, if nodes forward signed models; else nil.
   var quorumOfForwarded: Int? { areVectorsSigned ? quorums.servers.byzantine + 1 : nil }
 
-  /// Whether servers need signed vectors that others forward in order to resume: the honest ones of a quorum are too
-  /// few for a median, and all honest ones are enough.
-  package var forwardsCheckpoints: Bool {
-    let servers = quorums.servers
-    return areVectorsSigned && servers.quorum > adoptionQuorum && servers.quorum - servers.byzantine < adoptionQuorum
-  }
+  /// Whether the protocol is `agreed` and n_ps <= 4 f_ps. The honest servers of a quorum are then too few for a median,
+  /// and so are the servers that two quorums have in common.
+  package var hasFewServers: Bool { agreesOnInputs && quorums.servers.count <= 4 * quorums.servers.byzantine }
 
   func saves(at step: Int) -> Bool {
     settings.checkpointEvery > 0 && step > 0 && step % settings.checkpointEvery == 0

@@ -15,6 +15,15 @@ public enum ProtocolKind: String, CaseIterable, Codable, Sendable {
   /// Whether `servers` vote on their inputs. If none may be Byzantine, there is nothing to vote on.
   public func votes(with servers: Group) -> Bool { self == .agreed && servers.byzantine > 0 }
 
+  /// The fewest replicated servers with which f = `byzantine` of them may be Byzantine.
+  public func minServers(tolerating byzantine: Int) -> Int {
+    switch self {
+    case .agreed: 3 * byzantine + 2
+    case .paper: 3 * byzantine + 2
+    case .synchronous: 2 * byzantine + 1
+    }
+  }
+
   /// Whether a gradient that was requested in an earlier generation may serve for the same step. In a synchronous run
   /// it may be at a model that the filters have not checked.
   public var reusesGradients: Bool { self != .synchronous }

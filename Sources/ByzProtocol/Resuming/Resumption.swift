@@ -87,7 +87,7 @@ struct Resumption {
     quorum = configuration.quorums.servers.quorum
     byzantine = configuration.quorums.servers.byzantine
     adoptionQuorum = configuration.adoptionQuorum
-    forwardsCheckpoints = configuration.forwardsCheckpoints
+    forwardsCheckpoints = configuration.hasFewServers
     checkpointEvery = configuration.settings.checkpointEvery
     lastStep = configuration.training.steps
     onDisk = Set(self.checkpoints.map(\.step))

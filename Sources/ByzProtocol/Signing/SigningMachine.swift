@@ -176,7 +176,7 @@ public struct SigningMachine: Machine {
   }
 
   private mutating func enter(_ generation: Int) {
-    if configuration.forwardsCheckpoints { inherited.replace(with: machine.keptVectors.compactMap(withSignature)) }
+    if configuration.hasFewServers { inherited.replace(with: machine.keptVectors.compactMap(withSignature)) }
     self.generation = generation
     signingGuard.enter(generation: generation)
     equivocationDetector.enter(generation: generation)

@@ -2,7 +2,7 @@ extension WorstCases {
   /// A self-contained HTML page with a heat map of attacks by rules for each case.
   public var page: String {
     let hasDelays = rules.contains { $0.worstWithDelays != nil }
-    let delayed: Markup = hasDelays ? heatMap(titled: "Honest workers are delayed", delays: true) : ""
+    let delayed: Markup = hasDelays ? heatMap(titled: "Honest messages are delayed", delays: true) : ""
     let content: Markup = """
       <h1>\(headline)</h1>\(notes.prefix(1).map { note -> Markup in "<p><strong>\(note)</strong></p>" })
       <div class="figures">\(heatMap(titled: "All momentums arrive", delays: false))\(delayed)</div>

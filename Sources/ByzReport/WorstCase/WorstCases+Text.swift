@@ -30,12 +30,10 @@ extension WorstCases {
   }
 
   func findings(of rule: Rule) -> [(label: String, text: String, command: String?)] {
+    let workers = "\(rule.delayedWorkers) honest worker\(rule.delayedWorkers == 1 ? "" : "s")"
     let cases = [
       ("without attack", rule.withoutAttack), ("worst, all momentums arrive", rule.worst),
-      (
-        "worst, \(rule.delayedWorkers) honest worker\(rule.delayedWorkers == 1 ? "" : "s") delayed",
-        rule.worstWithDelays
-      ),
+      ("worst, \(rule.delayedWorkers > 0 ? workers : "honest servers' links") delayed", rule.worstWithDelays),
     ]
     let worst = cases.compactMap { label, result -> (String, String, String?)? in
       guard let result else { return nil }

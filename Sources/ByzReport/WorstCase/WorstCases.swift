@@ -85,7 +85,7 @@ public struct WorstCases: Encodable, Sendable {
   public struct Rule: Encodable, Sendable {
     /// The rule, and then any settings that are compared, as in `mda, training.gather_every=2`.
     public let rule: String
-    /// How many honest workers are delayed in the second case; 0 if there is none.
+    /// How many honest workers `worstWithDelays` delays; 0 if there is none, or if it delays servers' links instead.
     public let delayedWorkers: Int
     public let withoutAttack: Result?
     /// The worst attack by the mean of all seeds, where all honest momentums arrive. Attacks on one class do not count.

@@ -20,6 +20,8 @@ struct Checker {
   /// has the range of the models exchanged in a Gather round, keyed by the step that ends with that round.
   private var models: [Int: CoordinateRange] = [:]
   private var gatherModels: [Int: CoordinateRange] = [:]
+  /// The range of the results of each gather; nil unless gathers must contract.
+  private var gatherResults: [Int: CoordinateRange]?
   /// In synchronous runs: digests of the honest servers' models as workers receive them, keyed by step.
   private var fingerprints: [Int: Set<UInt64>] = [:]
   private var maxStep = 0
@@ -45,6 +47,7 @@ struct Checker {
     includeModel(initialParameters, at: 0)
     fingerprints[0] = [TraceDigest.of(configuration.encoding.rounded(initialParameters))]
     for number in roster.all { restart(number) }
+    gatherResults = configuration.hasFewServers ? [:] : nil
   }
 
   /// The index of a kind and step in an array over all kinds and steps.
@@ -58,6 +61,7 @@ struct Checker {
   ///   which step to continue.
   mutating func restart(_ number: Int, isResuming: Bool = false) {
     nodes[number] = CheckedNode(steps: configuration.modelSteps)
+    if roster.isServer(number) { gatherResults = nil }
     if !isResuming || !roster.isServer(number) { setWaits(of: number, step: 0) }
   }
 
@@ -113,6 +117,7 @@ struct Checker {
     case .crash:
       report(.survival, number, "crashed")
     case .convict(let evidence):
+      if evidence.author.role == .server { gatherResults = nil }
       if isHonest[roster.number(evidence.author)] {
         report(.accountability, number, "convicted \(evidence.author), which is honest")
       }
@@ -327,6 +332,21 @@ extension Checker {
     let own = nodes[number].sent[slot(.gatherModel, step - 1)]
     guard isRangeGuaranteed, own != nil else { return }
     check(result, within: gatherModels[step - 1], "gathers at step \(step - 1)", by: number)
+    if step < configuration.training.steps { checkContraction(to: result, at: step - 1, by: number) }
+  }
+
+  /// Checks that the results of a gather span at most 1 - 1 / (n_ps - 2 f_ps) of its honest inputs' range.
+  private mutating func checkContraction(to result: Vector, at step: Int, by number: Int) {
+    guard let inputs = gatherModels[step], var results = gatherResults.take() else { return }
+    Self.include(result, in: &results, at: step, after: maxStep - window)
+    gatherResults = results.filter { gatherModels[$0.key] != nil }
+    let servers = configuration.quorums.servers
+    let share = 1 - 1 / Float(servers.count - 2 * servers.byzantine)
+    guard let range = results[step], let index = range.coordinate(widerThan: share, of: inputs) else { return }
+    report(
+      .contraction, number,
+      "ends the gather of step \(step), in which coordinate \(index) went from \(inputs.text(index)) to \(range.text(index))")
+    gatherResults = nil
   }
 
   private mutating func check(_ vector: Vector, within range: CoordinateRange?, _ what: String, by number: Int) {

@@ -42,5 +42,14 @@ struct CoordinateRange {
     }
   }
 
+  /// A coordinate in which this range is wider than `share` of `other`, by more than rounding explains.
+  func coordinate(widerThan share: Float, of other: CoordinateRange) -> Int? {
+    guard low !== high else { return nil }
+    return (0..<low.count).first { index in
+      let rounding = 8 * max(abs(other.low[index]), abs(other.high[index])).ulp
+      return high[index] - low[index] > share * (other.high[index] - other.low[index]) + rounding
+    }
+  }
+
   func text(_ index: Int) -> String { low === high ? "\(low[index])" : "\(low[index]) to \(high[index])" }
 }

@@ -12,6 +12,7 @@ extension Topology {
   package var isTimely: Bool {
     let hasBoundedDelays =
       schedule.late == nil && schedule.loss == nil && schedule.adversary == nil && schedule.bandwidth == nil
+      && schedule.slowLinks.isEmpty
     guard agreesOnInputs, hasBoundedDelays, !isBeyondBounds, schedule.leaves.isEmpty, settings.retainedSteps >= 3,
       CustomFunction(aggregation.rule) == nil, nodes.values.allSatisfy({ $0.workShare == nil })
     else { return false }

@@ -33,6 +33,10 @@ struct SimulatedNetwork {
     from sender: Int, to receiver: Int, at now: VirtualTime, bytes: Int = 0, hold: Double, isRushing: Bool = false
   ) -> VirtualTime? {
     var delay = draw(in: schedule.delay) + slow[sender] + slow[receiver]
+    for links in schedule.slowLinks
+    where links.senders.contains(roster.id(sender)) && links.receivers.contains(roster.id(receiver)) {
+      delay += links.delay
+    }
     if !isRushing { delay += transfer(of: bytes, from: sender, to: receiver, at: now) }
     if let late = schedule.late, uniform() < late.share { delay += uniform() * late.upTo }
     if let loss = schedule.loss {
@@ -90,7 +94,8 @@ struct SimulatedNetwork {
   func maxDelay(bytes: Int, vectors: Int) -> Double {
     let slowest = slow.max() ?? 0
     let transfers = Double(vectors) * (Self.transferTime(of: bytes, schedule) ?? 0)
-    return transfers + schedule.delay.upperBound + 2 * slowest + (schedule.late?.upTo ?? 0) + 5
+    let links = schedule.slowLinks.map(\.delay).reduce(0, +)
+    return transfers + schedule.delay.upperBound + 2 * slowest + links + (schedule.late?.upTo ?? 0) + 5
       * (schedule.loss?.again ?? 0)
       + (schedule.adversary?.hold ?? 0) + schedule.gradient
   }

@@ -101,7 +101,7 @@ extension Simulation {
     let schedule = topology.schedule.scaled(forLocalSteps: topology.training.localSteps)
     guard topology.isSynchronous,
       topology.faults.values.flatMap(\.parts).allSatisfy({ uniformFaults.contains($0.name) }),
-      schedule.deliversSoon, schedule.late == nil, schedule.loss == nil
+      schedule.deliversSoon, schedule.late == nil, schedule.loss == nil, schedule.slowLinks.isEmpty
     else { return false }
     return Double(topology.settings.deltaMilliseconds) >= 2 * maxStepTime(schedule, topology.quorums)
   }
@@ -156,12 +156,19 @@ extension Simulation {
     return VirtualTime(milliseconds: (plans.max() ?? 0) + Double(settings.startGraceMilliseconds))
   }
 
-  func reportStall() {
+  /// Why the protocol does not promise that this run ends; nil if it does.
+  var excuseForStall: StallExcuse? {
+    if mayStall { return .workersLeft }
+    if hasLateCrash, roster.all.contains(where: { isHonest[$0] && nodes[$0].condition == .ended && !nodes[$0].hasLeft })
+    {
+      return .lateReturn
+    }
     // Without crashes, nodes still have the signed models that those without a checkpoint need.
     let hasCrashes = !topology.schedule.restarts.isEmpty || !topology.schedule.outages.isEmpty
-    let isTooLate =
-      hasLateCrash && roster.all.contains { isHonest[$0] && nodes[$0].condition == .ended && !nodes[$0].hasLeft }
-    if mayStall || isTooLate || (hasCrashes && recovery.hasReportedUnavoidableWait) { return }
+    return hasCrashes && recovery.hasReportedUnavoidableWait ? .tooFewCheckpoints : nil
+  }
+
+  func reportStall() {
     let stragglers = roster.all.filter {
       isHonest[$0] && nodes[$0].step < configuration.training.steps && !nodes[$0].hasLeft
     }

@@ -23,6 +23,8 @@ public final class Simulation {
   public struct Result: Sendable {
     /// The violated invariants.
     public let violations: [Violation]
+    /// Why the run has stalled without violating an invariant; nil unless it has.
+    public let excusedStall: StallExcuse?
     /// The last step that each node reported.
     public let steps: [NodeID: Int]
     /// The digest of all events.
@@ -242,8 +244,9 @@ public final class Simulation {
       try handle(event)
       if isCutShort { break }
     }
+    let excuse = !isCutShort && unfinishedNodes > 0 ? excuseForStall : nil
     if !isCutShort {
-      if unfinishedNodes > 0 { reportStall() }
+      if unfinishedNodes > 0, excuse == nil { reportStall() }
       reportUnconvicted()
       if let flaw = agreement?.lastingDifference { checker.report(.agreement, nil, flaw) }
       if let certificates, certificates.isPromised, let node = certificates.uncertified.first {
@@ -251,7 +254,7 @@ public final class Simulation {
       }
     }
     let steps = Dictionary(uniqueKeysWithValues: roster.all.map { (roster.id($0), nodes[$0].step) })
-    return Result(violations: violations, steps: steps, digest: traceDigest, end: now, events: events)
+    return Result(violations: violations, excusedStall: excuse, steps: steps, digest: traceDigest, end: now, events: events)
   }
 
   private var isCutShort: Bool { endsAtViolation && violations.contains { $0.invariant != .liveness } }

@@ -165,8 +165,16 @@ public struct AttackPlan {
 
   private func options(of experiment: Experiment) -> (assignments: [String], faults: [String]) {
     let delay = experiment.isDelayed ? delays[experiment.defence] : nil
-    let faults = experiment.attack?.arguments(in: topology.quorums, absent: delay?.workers ?? 0)
-    return (source.assignments(with: experiment.defence) + (delay?.assignments ?? []), faults ?? [])
+    let absent = delayedWorkers(in: experiment)
+    let faults = experiment.attack?.arguments(in: topology.quorums, absent: absent)
+    let delaying = absent > 0 ? delay?.assignments : delay?.linkAssignments
+    return (source.assignments(with: experiment.defence) + (delaying ?? []), faults ?? [])
+  }
+
+  /// 0 if the experiment has no delays, or delays the links of servers instead.
+  func delayedWorkers(in experiment: Experiment) -> Int {
+    guard experiment.isDelayed, let delay = delays[experiment.defence] else { return 0 }
+    return experiment.attack?.usesSlowLinks == true && delay.linkAssignments != nil ? 0 : delay.workers
   }
 
   /// The rule as the user spells it, and then the settings.

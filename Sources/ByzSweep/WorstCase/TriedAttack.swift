@@ -52,6 +52,8 @@ public struct TriedAttack: Hashable, Sendable {
   /// Not `mimic`, which copies the first of the delayed workers.
   var worksWithDelays: Bool { roles.contains(.worker) && faultName != "mimic" }
 
+  var usesSlowLinks: Bool { faultName == "wedge" }
+
   /// Whether the user has chosen its parameters, so that an error in them is wrong usage.
   var isCustom: Bool { !Self.all.contains(self) }
 

@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzProtocol
 import ByzTopology
 
@@ -7,10 +8,16 @@ struct WorkerDelay {
   let workers: Int
   /// Arguments of `--set`.
   let assignments: [String]
+  /// The same for `wedge`, which delays single links instead where n_ps <= 4 f_ps; nil elsewhere.
+  let linkAssignments: [String]?
 
   /// The delay, as a multiple of the time for a gradient and a message. A step takes a few of these times, and its
   /// grace period a fraction of the step.
   private static let factor = 100.0
+  /// A link is slower by so many times Delta, which outlasts all waits of an agreement.
+  private static let deltas = 40
+  /// The limit of `simulation.slow_links`.
+  private static let maxLinkMilliseconds = 10_000_000
   /// The limit of `quorum.linger_ms`.
   private static let maxMilliseconds = 86_400_000.0
 
@@ -32,7 +39,14 @@ struct WorkerDelay {
     let message = schedule.delay.upperBound + (schedule.slow.values.max() ?? 0) + transfer
     let delay = Int(min(Self.factor * max(1, gradient + message), Self.maxMilliseconds / 4).rounded(.up))
     // A delayed worker learns of the end only if servers still answer its request.
-    let linger = 4 * delay > topology.settings.lingerMilliseconds ? ["quorum.linger_ms=\(4 * delay)"] : []
-    assignments = topology.quorums.workerIDs.prefix(workers).map { "simulation.slow_ms.\($0)=\(delay)" } + linger
+    func linger(for delay: Int) -> [String] {
+      4 * delay > topology.settings.lingerMilliseconds ? ["quorum.linger_ms=\(4 * delay)"] : []
+    }
+    assignments = topology.quorums.workerIDs.prefix(workers).map { "simulation.slow_ms.\($0)=\(delay)" } + linger(for: delay)
+    let configuration = topology.protocolConfiguration
+    let linkDelay = min(delay + Self.deltas * configuration.agreementDeltaMilliseconds, Self.maxLinkMilliseconds)
+    let links = schedule.slowLinks + [.forWedge(in: topology.quorums, delay: Double(linkDelay))]
+    let assignment = "simulation.slow_links=[\(links.map(\.yaml).joined(separator: ", "))]"
+    linkAssignments = configuration.hasFewServers ? [assignment] + linger(for: linkDelay) : nil
   }
 }

@@ -169,11 +169,14 @@ extension WorstCaseSearch {
       experiments.compactMap { result(of: $0, seeds: plan.seeds) }
     }
     let rules = plan.defences.map { defence in
-      WorstCases.Rule(
-        rule: plan.name(of: defence), delayedWorkers: plan.delays[defence]?.workers ?? 0,
+      let delayed = screened(defence, isDelayed: true)
+      let worstWithDelays = metric.worst(of: results(delayed))
+      let experiment = delayed.first { $0.attack?.name == worstWithDelays?.attack }
+      return WorstCases.Rule(
+        rule: plan.name(of: defence), delayedWorkers: experiment.map(plan.delayedWorkers) ?? 0,
         withoutAttack: result(of: Experiment(defence: defence), seeds: plan.seeds),
         worst: metric.worst(of: results(screened(defence, isDelayed: false))),
-        worstWithDelays: metric.worst(of: results(screened(defence, isDelayed: true))),
+        worstWithDelays: worstWithDelays,
         attacks: results(plan.experiments.filter { $0.defence == defence && $0.attack != nil }))
     }
     return WorstCases(

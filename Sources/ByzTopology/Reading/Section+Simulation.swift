@@ -21,7 +21,7 @@ struct ScheduleValues {
 
   init(_ field: Field) {
     let parts = [
-      "late", "loss", "slow_ms", "worker_gradient_ms", "cuts", "restarts", "outages", "leaves", "adversary",
+      "late", "loss", "slow_ms", "slow_links", "worker_gradient_ms", "cuts", "restarts", "outages", "leaves", "adversary",
     ]
     let section = Section<String>(field, known: ["delay_ms"] + Schedule.fields.map(\.key) + parts)
     schedule.delay = section["delay_ms"].delay(defaultValue: schedule.delay)
@@ -36,6 +36,7 @@ struct ScheduleValues {
     schedule.workerGradients = byNode(section["worker_gradient_ms"], "milliseconds", onlyWorkers: "compute gradients") {
       $0.milliseconds(defaultValue: 0)
     }
+    for item in section["slow_links"].items() ?? [] { read(slowLinks: item) }
     for item in section["cuts"].items() ?? [] { read(cut: item) }
     for item in section["restarts"].items() ?? [] { read(restart: item) }
     for item in section["outages"].items() ?? [] {
@@ -70,13 +71,25 @@ struct ScheduleValues {
     return values
   }
 
+  private func nodes(in field: Field, _ meaning: String) -> [NodeID] {
+    let items = field.required("\(meaning), such as [server-0]").items()
+    if items?.isEmpty == true { field.report("is empty; name at least one node") }
+    return (items ?? []).compactMap { $0.required("a node, such as server-0").nodeID() }
+  }
+
+  private mutating func read(slowLinks item: Field) {
+    let section = Section<String>(item, known: ["from", "to", "delay_ms"])
+    let senders = nodes(in: section["from"], "the senders")
+    let receivers = nodes(in: section["to"], "the receivers")
+    mentions += senders.map { ([$0], section["from"]) } + receivers.map { ([$0], section["to"]) }
+    let delay = section["delay_ms"].time("the additional delay")
+    schedule.slowLinks.append(Schedule.SlowLinks(from: senders, to: receivers, delay: delay))
+  }
+
   private mutating func read(cut item: Field) {
     let section = Section<String>(item, known: ["nodes", "from_ms", "to_ms", "direction", "lossy"])
-    let named = section["nodes"].required("the nodes to cut off, such as [server-0]")
-    let items = named.items()
-    if items?.isEmpty == true { named.report("is empty; name at least one node") }
-    let nodes = (items ?? []).compactMap { $0.required("a node, such as server-0").nodeID() }
-    mentions.append((nodes, named))
+    let nodes = nodes(in: section["nodes"], "the nodes to cut off")
+    mentions.append((nodes, section["nodes"]))
     let from = section["from_ms"].milliseconds(defaultValue: 0)
     let to = section["to_ms"].time("the time when it ends")
     if to < from { section["to_ms"].report("a cut from \(from) ms cannot end at \(to) ms") }

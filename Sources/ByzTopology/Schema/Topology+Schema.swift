@@ -214,6 +214,11 @@ extension Schedule {
         "A share of the transmissions is lost, and repeated after `again_ms`."),
       "slow_ms": JSONValue.mapping(from: "^(server|worker)-[0-9]+$", to: time).described(
         "An additional delay of all messages to and from some nodes, as in `{worker-2: 50}`."),
+      "slow_links": .items(
+        .mapping(
+          ["from": .items(.anyText), "to": .items(.anyText), "delay_ms": time], required: ["from", "to", "delay_ms"])
+      ).described(
+        "Each entry adds `delay_ms` to the messages `from` some nodes `to` some others, in this direction only."),
       "worker_gradient_ms": JSONValue.mapping(from: "^worker-[0-9]+$", to: time).described(
         "Replaces `gradient_ms` for some workers, as in `{worker-2: 10}`."),
       "cuts": .items(

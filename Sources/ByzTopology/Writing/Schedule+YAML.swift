@@ -8,6 +8,7 @@ extension Schedule {
     if let late { lines.append("late: {share: \(late.share), up_to_ms: \(late.upTo)}") }
     if let loss { lines.append("loss: {share: \(loss.share), again_ms: \(loss.again)}") }
     lines += Self.mapping("slow_ms", slow) + Self.mapping("worker_gradient_ms", workerGradients)
+    lines += Self.list("slow_links", slowLinks.map(\.yaml))
     lines += Self.list("cuts", cuts.map(\.yaml)) + Self.list("restarts", restarts.map(\.yaml))
     lines += Self.list("outages", outages.map(\.yaml))
     lines += Self.mapping("leaves", leaves)
@@ -23,6 +24,10 @@ extension Schedule {
   private static func list(_ key: String, _ items: [String]) -> [String] {
     items.isEmpty ? [] : ["\(key):"] + items.map { "  - \($0)" }
   }
+}
+
+extension Schedule.SlowLinks {
+  package var yaml: String { "{from: \(senders.sorted()), to: \(receivers.sorted()), delay_ms: \(delay)}" }
 }
 
 extension Schedule.Cut {
