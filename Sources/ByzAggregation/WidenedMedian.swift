@@ -12,7 +12,7 @@ import ByzNumerics
 ///
 /// ByzSGD (PODC 2020) escapes this by assuming that each server hears a random quorum. Here servers wait a little, and
 /// usually hear all. The widened median then contracts without any luck: f values can shift the window of ranks by at
-/// most f ranks, and with n >= 3f + 2 it has more than f. Dolev et al., "Reaching Approximate Agreement in the
+/// most f ranks, and with n >= 3f + 1 it has more than f. Dolev et al., "Reaching Approximate Agreement in the
 /// Presence of Faults" (JACM 1986), average trimmed values for the same reason.
 ///
 /// For f = 0, and for at most 2f + 2 inputs, this is the plain median.

@@ -38,7 +38,8 @@ extension Swarm {
   ///   - stopAfter: the number of findings after which no further scenario starts.
   ///   - observe: receives the progress, from one thread at a time, and returns whether to continue.
   package static func test(
-    _ kind: Kind = .paper, seeds: Range<UInt64>, steps: Int? = nil, servers: Int? = nil, hooks: Simulation.Hooks = .identity,
+    _ kind: Kind = .paper, seeds: Range<UInt64>, steps: Int? = nil, servers: Int? = nil,
+    hooks: Simulation.Hooks = .identity,
     stopAfter: Int = 1, observe: @escaping @Sendable (Tally) -> Bool
   ) -> Tally {
     let next = Mutex(seeds.makeIterator())

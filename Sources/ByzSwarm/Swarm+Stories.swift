@@ -84,7 +84,9 @@ extension Draw {
     let quorums = Quorums(servers: servers(tolerating: integer(1...2)), workers: pick([(4, 1), (7, 2)]))
     topology.quorums = quorums
     let wedge = FaultSpecification(name: "wedge", parameters: pick([[:], [:], ["pause": 2], ["withhold": 0]]))
-    for node in quorums.serverIDs.suffix(quorums.servers.byzantine) + quorums.workerIDs.suffix(quorums.workers.byzantine) {
+    for node in quorums.serverIDs.suffix(quorums.servers.byzantine)
+      + quorums.workerIDs.suffix(quorums.workers.byzantine)
+    {
       topology.faults[node] = wedge
     }
     topology.schedule.slowLinks = [.forWedge(in: quorums, delay: pick([100, 1000, 3000]))]
@@ -100,7 +102,9 @@ extension Draw {
     let honest = topology.quorums.serverIDs.dropLast(byzantine)
     let toNone = FaultSpecification(name: "silent", parameters: ["from": Double(steps)])
     let toSome = FaultSpecification(name: "partial", parameters: ["share": 0.5, "step": Double(steps)])
-    for server in topology.quorums.serverIDs.suffix(byzantine) { topology.faults[server] = pick([toNone, toSome, toSome]) }
+    for server in topology.quorums.serverIDs.suffix(byzantine) {
+      topology.faults[server] = pick([toNone, toSome, toSome])
+    }
     topology.settings.lingerMilliseconds = pick([200, 500])
     // With fixed delays, the time of the last step is known well enough.
     let delay = 0.1

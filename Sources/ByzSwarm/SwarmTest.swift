@@ -48,7 +48,8 @@ package enum SwarmTest {
       lines.append("excused stalls: \(excusedStalls.map(\.seeds.count).reduce(0, +))")
       for stalls in excusedStalls {
         let seeds = stalls.seeds.prefix(5).map { "\($0)" }.joined(separator: ", ")
-        lines.append("  \(stalls.seeds.count): \(stalls.reason) (seeds \(seeds)\(stalls.seeds.count > 5 ? ", ..." : ""))")
+        lines.append(
+          "  \(stalls.seeds.count): \(stalls.reason) (seeds \(seeds)\(stalls.seeds.count > 5 ? ", ..." : ""))")
       }
       return lines.joined(separator: "\n") + "\n"
     }
@@ -62,7 +63,8 @@ package enum SwarmTest {
   ///   - servers: n_ps of each scenario; drawn if nil.
   ///   - keepsGoing: whether to run all scenarios, and to list those that fail without reducing them.
   package static func run(
-    _ kind: Swarm.Kind, count: Int, seed: UInt64, steps: Int?, servers: Int?, keepsGoing: Bool, display: Display, printingJSON: Bool
+    _ kind: Swarm.Kind, count: Int, seed: UInt64, steps: Int?, servers: Int?, keepsGoing: Bool, display: Display,
+    printingJSON: Bool
   ) throws -> Int32 {
     let interruption = Interruption()
     defer { interruption.cancel() }
@@ -71,7 +73,8 @@ package enum SwarmTest {
     nonisolated(unsafe) let display = display
     nonisolated(unsafe) var lastShown = started
     let seeds = seed..<seed + UInt64(count)
-    let tally = Swarm.test(kind, seeds: seeds, steps: steps, servers: servers, stopAfter: keepsGoing ? .max : 1) { tally in
+    let tally = Swarm.test(kind, seeds: seeds, steps: steps, servers: servers, stopAfter: keepsGoing ? .max : 1) {
+      tally in
       let now = MonotonicTime.now
       if now.milliseconds - lastShown.milliseconds >= Display.refreshMilliseconds {
         lastShown = now
@@ -98,7 +101,9 @@ package enum SwarmTest {
     // A single scenario is also shown if its stall is excused.
     if count == 1, shown.isEmpty, let excuse = tally.excusedStalls.keys.first {
       let topology = Swarm.scenario(of: kind, seed: seed, steps: steps, servers: servers)
-      findings = [Summary.Finding(seed: seed, invariants: [], violations: ["none: \(excuse.rawValue)"], topology: topology.yaml)]
+      findings = [
+        Summary.Finding(seed: seed, invariants: [], violations: ["none: \(excuse.rawValue)"], topology: topology.yaml)
+      ]
     }
     let excusedStalls = StallExcuse.allCases.compactMap { excuse in
       tally.excusedStalls[excuse].map { Summary.ExcusedStalls(reason: excuse.rawValue, seeds: $0) }

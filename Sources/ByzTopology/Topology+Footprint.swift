@@ -161,7 +161,9 @@ extension Topology {
   /// steps in each direction.
   package func hostileBytes(at role: Role) -> Double {
     let retained = protocolConfiguration.settings.retainedSteps
-    let queued = VectorKind.allCases.count * retained + (areVectorsSigned ? 2 * quorums.servers.count : 0)
+    let queued =
+      VectorKind.allCases.count * retained + VectorKind.allCases.count(where: protocolConfiguration.forwards)
+      * quorums.servers.count
     let peers = quorums.servers.byzantine + (role == .server ? quorums.workers.byzantine : 0)
     let agreeing = role == .server && agreesOnInputs
     let extra = InstanceID.extraSteps(dimension: model.dimension)

@@ -109,7 +109,7 @@ private struct DrawnInstance {
   }
 
   /// libzmq disconnects a peer whose frame is longer than the limit.
-  @Test(arguments: ["5/1", "8/2"]) func theLongestMessageFitsAndIsReadAgain(servers: String) throws {
+  @Test(arguments: ["4/1", "5/1", "8/2"]) func theLongestMessageFitsAndIsReadAgain(servers: String) throws {
     let settings = ["servers": servers, "workers": "4/1", "protocol": "agreed", "gather": "1", "steps": "200"]
     let configuration = try Transcript.configuration(settings, line: "")
     let instance = InstanceID(.gatherModel, step: 99)
@@ -119,6 +119,7 @@ private struct DrawnInstance {
     var message = AgreementMessage(instance)
     message.announced = hashes
     message.decision = hashes
+    message.report = parameters.needsWitnesses ? hashes : nil
     message.memory = hash
     message.rounds = (0..<parameters.rounds).map { Array(repeating: hashes, count: parameters.relays(inRound: $0)) }
     message.requests = Array(repeating: AgreementMessage.Request(slot: 1, holder: 2), count: parameters.maxRequests)

@@ -13,7 +13,7 @@ import Testing
     settings: ProtocolSettings(kind: .agreed), rule: Average(), dimension: 1)
 
   @Test func aServerMustHaveWhatItClaims() {
-    var resumption = Resumption(from: [], in: configuration)
+    var resumption = Resumption(of: .server(0), from: [], in: configuration)
     resumption.add(Checkpoint(step: 10, model: Vector([1])))
     #expect(resumption.checkInvariants() == nil)
     resumption.add(Checkpoint(step: 20))

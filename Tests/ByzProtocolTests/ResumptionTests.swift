@@ -12,7 +12,7 @@ import Testing
     settings: ProtocolSettings(kind: .agreed), rule: Average(), dimension: 1)
 
   private func resumption(others saved: [Set<Int>]) -> Resumption {
-    var resumption = Resumption(from: [Checkpoint(step: 0, model: Vector([1]))], in: configuration)
+    var resumption = Resumption(of: .server(0), from: [Checkpoint(step: 0, model: Vector([1]))], in: configuration)
     for (index, saved) in saved.enumerated() {
       _ = resumption.note(ResumeVote(saved: saved), from: .server(index + 1))
     }
@@ -84,7 +84,7 @@ import Testing
     let configuration = ProtocolConfiguration(
       quorums: configuration.quorums, training: configuration.training, settings: ProtocolSettings(), rule: Average(),
       dimension: dimension)
-    var resumption = Resumption(from: [], in: configuration)
+    var resumption = Resumption(of: .server(0), from: [], in: configuration)
     for index in 1...3 { _ = resumption.note(ResumeVote(saved: [0, 10]), from: .server(index)) }
     for _ in 1..<retries { resumption.noteRetry() }
     #expect(resumption.delaysStart)

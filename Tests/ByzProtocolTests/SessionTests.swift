@@ -45,6 +45,24 @@ import Testing
     #expect(error(of: envelope, at: .worker(0), isSigned: true) == .unexpected)
   }
 
+  /// A forwarded vector of an earlier generation counts as a checkpoint, which a model for a gather is not.
+  @Test(arguments: [(VectorKind.model, true), (.checkpoint, true), (.gatherModel, false)])
+  func onlyModelsOfAStepOutliveTheirGeneration(kind: VectorKind, isAccepted: Bool) {
+    var session = session(of: .server(0), isSigned: true)
+    session.enter(generation: 1)
+    let message = Message.forwarded(kind, step: 0, Vector([1]), of: .server(2))
+    let envelope = Envelope(message, SignedStatement(by: .server(2), of: .vector(kind, step: 0), 1))
+    #expect(((try? session.receive(envelope, from: .server(1)).get()) != nil) == isAccepted)
+  }
+
+  @Test func aServerDoesNotReuseTheOldSignatureOfAModelThatItForwards() {
+    var session = session(of: .server(2), isSigned: true)
+    session.enter(generation: 1)
+    let old = SignedStatement(by: .server(2), of: .vector(.model, step: 0), 7)
+    #expect(session.send(forwarded, old, to: [.server(0)]).map(\.envelope.signed) == [old])
+    #expect(session.send(model, to: [.worker(0)]).map(\.envelope.signed?.statement.generation) == [1])
+  }
+
   @Test func aForwardedModelKeepsItsAuthorsSignature() {
     var session = session(of: .worker(0), isSigned: true)
     let signed = SignedStatement(by: .server(2), of: .vector(.model, step: 0), 7)

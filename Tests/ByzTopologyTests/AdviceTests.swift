@@ -17,8 +17,15 @@ import Testing
     #expect(try report(hosts: hosts).serverHint == nil)
   }
 
-  @Test(arguments: [4, 5]) func fourSitesAreAdvisedEightServers(servers: Int) throws {
-    #expect(try report(hosts: 4, servers: servers).overview.contains("hint: with 8 servers"))
+  @Test(arguments: [5, 6]) func fourSitesAreAdvisedOneServerEach(servers: Int) throws {
+    #expect(try report(hosts: 4, servers: servers).overview.contains("hint: with 4 servers"))
+  }
+
+  @Test(arguments: [(4, true, true), (5, false, false), (7, true, true), (8, true, false)])
+  func fewServersHaveDrawbacks(hosts: Int, waitsInGathers: Bool, lacksSpare: Bool) throws {
+    let overview = try report(hosts: hosts).overview
+    #expect(overview.contains("each gather takes one more message") == waitsInGathers)
+    #expect(overview.contains("none is spare") == lacksSpare)
   }
 
   private static let hundred =

@@ -5,11 +5,13 @@ import Testing
 @Suite struct QuorumErrorTests {
   @Test func tooFewServers() {
     #expect(
-      Examples.problems(line: 16, "servers: {count: 4, byzantine: 1}") == [
-        "mnist.yaml:16: servers.count: n_ps >= 3 f_ps + 2 does not hold: 4 servers of which 1 may be Byzantine need at "
-          + "least 5 servers",
-        "mnist.yaml:20: faults.server-4: there is no server-4; there are server-0 to server-3",
+      Examples.problems(line: 16, "servers: {count: 3, byzantine: 1}") == [
+        "mnist.yaml:16: servers.count: n_ps >= 3 f_ps + 1 does not hold: 3 servers of which 1 may be Byzantine need at "
+          + "least 4 servers",
+        "mnist.yaml:20: faults.server-4: there is no server-4; there are server-0 to server-2",
       ])
+    let paper = Examples.problems(Examples.documented, set: ["servers.count=4", "protocol=paper", "faults=null"])
+    #expect(paper.joined().contains("n_ps >= 3 f_ps + 2 does not hold: 4 servers"))
   }
 
   @Test func tooFewWorkers() {
@@ -34,11 +36,13 @@ import Testing
   @Test func badQuorums() {
     #expect(
       Examples.problems(line: 18, "quorum: {servers: 3, workers: 6}") == [
-        "mnist.yaml:18: quorum.servers: 2 f_ps + 2 <= q_ps <= n_ps - f_ps does not hold: a quorum of 3 servers must be "
-          + "between 4 and 4",
+        "mnist.yaml:18: quorum.servers: the agreed protocol needs q_ps = n_ps - f_ps = 4; remove this field, or set "
+          + "protocol: paper, in which a Byzantine server can do far more harm",
         "mnist.yaml:18: quorum.workers: 2 f_w + 1 <= q_w <= n_w - f_w does not hold: a quorum of 6 workers must be "
           + "between 5 and 5",
       ])
+    let paper = Examples.problems(Examples.documented, set: ["quorum.servers=3", "protocol=paper"])
+    #expect(paper.joined().contains("2 f_ps + 2 <= q_ps <= n_ps - f_ps does not hold: a quorum of 3 servers"))
   }
 
   @Test func violationsOfTheRuleAreNotRepeated() {
@@ -52,8 +56,8 @@ import Testing
   @Test func listedServersCiteTheList() {
     #expect(
       Examples.problems(Examples.listed.replacing("byzantine: 0", with: "byzantine: 1")) == [
-        "mnist.yaml:5: servers.nodes: n_ps >= 3 f_ps + 2 does not hold: 2 servers of which 1 may be Byzantine need at "
-          + "least 5 servers"
+        "mnist.yaml:5: servers.nodes: n_ps >= 3 f_ps + 1 does not hold: 2 servers of which 1 may be Byzantine need at "
+          + "least 4 servers"
       ])
   }
 }

@@ -122,15 +122,15 @@ import Testing
     (
       "fast",
       """
-      : must be a mapping with the keys delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, worker_gradient_ms, \
-      cuts, restarts, outages, leaves, adversary, not 'fast'
+      : must be a mapping with the keys delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, slow_links, \
+      worker_gradient_ms, cuts, restarts, outages, leaves, adversary, not 'fast'
       """
     ),
     (
       "{zebra: 1}",
       """
-      .zebra: unknown key; known keys: delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, worker_gradient_ms, \
-      cuts, restarts, outages, leaves, adversary
+      .zebra: unknown key; known keys: delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, slow_links, \
+      worker_gradient_ms, cuts, restarts, outages, leaves, adversary
       """
     ),
     ("{gradients_ms: 1}", ".gradients_ms: unknown key; did you mean 'gradient_ms'?"),
@@ -164,6 +164,13 @@ import Testing
     ),
     ("{loss: {share: 0.5, again_ms: 5, agian_ms: 5}}", ".loss.agian_ms: unknown key; did you mean 'again_ms'?"),
 
+    (
+      "{slow_links: [{from: [], to: [worker-0], delay_ms: 1}]}", ".slow_links.0.from: is empty; name at least one node"
+    ),
+    (
+      "{slow_links: [{from: [server-0], to: [worker-3], delay_ms: 1}]}",
+      ".slow_links.0.to: there is no worker-3; there are worker-0 to worker-2"
+    ),
     ("{slow_ms: 20}", ".slow_ms: must be a mapping from nodes to milliseconds, such as {server-0: 20}, not '20'"),
     (
       "{slow_ms: {worker-x: 20}}",

@@ -105,8 +105,8 @@ import Testing
     #expect(refusal { $0.byzantineWorkers = -1 } == "--byzantine-workers must be from 0 to 1000, not -1")
     #expect(
       refusal { $0.byzantineServers = 2 }
-        == "--servers 5 --workers 7: n_ps >= 3 f_ps + 2 does not hold: 5 servers of which 2 may be Byzantine need at "
-        + "least 8 servers")
+        == "--servers 5 --workers 7: n_ps >= 3 f_ps + 1 does not hold: 5 servers of which 2 may be Byzantine need at "
+        + "least 7 servers")
     #expect(refusal { $0.byzantineWorkers = 3 }?.contains("n_w >= 3 f_w + 1 does not hold") == true)
     #expect(refusal { $0.port = 65_532 }?.hasPrefix("--port 65532: the 5 servers listen") == true)
     #expect(refusal { $0.port = 65_531 } == nil && refusal { $0.port = 0 } != nil)
@@ -126,7 +126,7 @@ import Testing
     template.name = ["mnist", "null", "5", "a.b-c"].randomElement(using: &generator)!
     let topology = try read(template)
     #expect(topology.quorums.servers.count == template.servers && topology.quorums.workers.count == template.workers)
-    #expect(topology.quorums.servers.byzantine == min(2, max(0, (template.servers - 2) / 3)))
+    #expect(topology.quorums.servers.byzantine == min(2, max(0, (template.servers - 1) / 3)))
     #expect(topology.quorums.workers.byzantine == (template.workers - 1) / 3)
     #expect(topology.name == template.name)
     for (id, placement) in topology.nodes { #expect(placement.host == hosts[id.index % hosts.count]) }

@@ -24,6 +24,9 @@ import Testing
     let forwarded = Message.forwarded(.model, step: 7, vector(1), of: author.id)
     try worker.links.send(forwarded, signed, to: [behind.id])
     #expect(try run(behind, worker) { behind.has(forwarded, from: worker.id) })
+    // The author may have lost it in a restart.
+    try worker.links.send(forwarded, signed, to: [author.id])
+    #expect(try run(author, worker) { author.has(forwarded, from: worker.id) })
     let statement = Statement(by: author.id, of: .vector(.model, step: 7), vector(1).hash)
     #expect([signed] == worker.witnessed && [signed] == behind.witnessed && signed.statement == statement)
   }

@@ -37,7 +37,7 @@ import Testing
     message: Message, sender: NodeID, kind: UInt8, role: UInt8, index: UInt8, step: [UInt8], elements: UInt8
   ) {
     let magic: [UInt8] = [0x42, 0x59, 0x5A, 0x53]
-    var expected = magic + [10, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
+    var expected = magic + [11, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
     expected += step
     expected += [elements, 0, 0, 0, 0, 0, 0, 0]
     expected += digest
@@ -68,12 +68,24 @@ import Testing
   }
 
   @Test func refusalLayout() {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 10, 0, 64, 0, 3, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 11, 0, 64, 0, 3, 0, 0, 0]
     #expect(codec(.server(3)).refusalHeader == start + [UInt8](repeating: 0, count: 20) + digest)
   }
 
+  @Test(arguments: [4, 5]) func onlyFewServersForwardTheModelsOfAGather(servers: Int) throws {
+    let run = ProtocolConfiguration(
+      quorums: Quorums(servers: (servers, 1), workers: (4, 1)), training: configuration.training,
+      settings: ProtocolSettings(kind: .agreed), rule: configuration.rule, dimension: 6)
+    let model = Vector(repeating: 1, count: 6)
+    let message = Message.forwarded(.gatherModel, step: 9, model, of: .server(2))
+    let codec = Codec(node: .server(1), digest: digest, configuration: run)
+    let owner = Frames([FrameMemory(codec.header(of: message)), FrameMemory(bytes(of: model))])
+    let frame = try? codec.decode(owner.memories.map(\.bytes), owner: owner)
+    #expect(frame == (servers == 4 ? .message(message, claimed: .server(2)) : nil))
+  }
+
   @Test func helloLayout() throws {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 10, 0, 33, 1, 2, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 11, 0, 33, 1, 2, 0, 0, 0]
     #expect(codec(.worker(2)).hello == start + [UInt8](repeating: 0, count: 20) + digest)
     #expect(try decode([codec(.worker(2)).hello]) == .hello(claimed: .worker(2)))
   }
@@ -138,7 +150,7 @@ import Testing
     #expect([1, 16, 17, 79_510].map { WireFormat.maxFrameBytes(dimension: $0) } == [392, 392, 392, 318_040])
     #expect(WireFormat.headerLength == 64)
     #expect(WireFormat.digestLength == 32)
-    #expect(WireFormat.version == 10)
+    #expect(WireFormat.version == 11)
   }
 
   @Test(arguments: 0..<7) func noPeerCanClaimAnIDInAGap(index: Int) {

@@ -24,7 +24,7 @@ import Testing
   }
 
   /// Kills nodes once server-2 has saved `step`, and starts them again.
-  private func reboot(_ names: [String], after step: Int) throws {
+  private func reboot(_ names: [String], after step: Int, startsAgain: Bool = true) throws {
     let own = files.nodeDirectory(of: "server-2")
     try #require(
       eventually(in: own) {
@@ -34,20 +34,22 @@ import Testing
     let dying = names.compactMap { running[$0] }
     for node in dying { kill(node.process.processIdentifier, SIGKILL) }
     for node in dying { _ = try node.wait() }
-    try start(names)
+    if startsAgain { try start(names) }
   }
 
-  private func writeTopology(isSigned: Bool) throws {
+  private func writeTopology(isSigned: Bool, servers count: Int = 5) throws {
     // Over TCP, the links are in processes of their own.
     let addresses =
-      try isSigned ? freePorts(5).map { "tcp://127.0.0.1:\($0)" } : (0..<5).map { "ipc://\(directory.path)/\($0)" }
-    let servers = addresses.enumerated().map { "{id: server-\($0), address: \"\($1)\"}" }
+      try isSigned
+      ? freePorts(count).map { "tcp://127.0.0.1:\($0)" } : (0..<count).map { "ipc://\(directory.path)/\($0)" }
+    let servers = addresses.enumerated().map { "{id: server-\($0), site: site-\($0), address: \"\($1)\"}" }
+    let workers = (0..<4).map { "{id: worker-\($0), site: site-\($0)}" }
     let topology = try directory.write(
       """
       model: {analytic: quadratic}
       training: {steps: 900}
       servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
-      workers: {byzantine: 1, nodes: [{id: worker-0}, {id: worker-1}, {id: worker-2}, {id: worker-3}]}
+      workers: {byzantine: 1, nodes: [\(workers.joined(separator: ", "))]}
       quorum: {retry_ms: 50, start_grace_ms: 100, linger_ms: 500}
       protocol: \(isSigned ? "agreed" : "paper")
       checkpoint: {every: 50}
@@ -69,6 +71,24 @@ import Testing
     let log = files.log(of: "server-2")
     let resumed = log.matches(of: /resumed from its checkpoint of step (\d+)/).compactMap { Int($0.1) }
     #expect(resumed.count { $0 == 0 } <= 1 && resumed.last ?? 0 >= 350, "\(log)")
+  }
+
+  /// Each of four sites has a server and a worker. The last site is killed for good, so that all others are needed when
+  /// they restart.
+  @Test func fourSitesEndWithACertificate() throws {
+    try writeTopology(isSigned: true, servers: 4)
+    let lastSite = ["server-3", "worker-3"]
+    let remaining = nodes.filter { !lastSite.contains($0) }
+    try start(remaining + lastSite)
+    for index in 0..<4 { try reboot(["server-\(index)"], after: 100 * (index + 1)) }
+    try reboot(lastSite, after: 500, startsAgain: false)
+    try reboot(remaining, after: 650)
+    for node in remaining { try #require(try running[node]?.wait().status == 0, "\(files.log(of: node))") }
+    let topology = directory["topology.yaml"]
+    let model = directory["model.safetensors"]
+    let exported = try Program.run("export", files.path, model, "--topology", topology, "--site", "site-0")
+    #expect(exported.output.contains("step 900"), "\(exported)")
+    #expect(try Program.run("verify", model, topology).output.contains("signed by: server-0, server-1, server-2\n"))
   }
 
   /// The others' votes have the checkpoints that they have saved while running, so no server goes back to step 0.

@@ -65,6 +65,7 @@ import Testing
     "simulation.late": ["{share: 0.5, up_to_ms: 9}"],
     "simulation.loss": ["{share: 0.5, again_ms: 9}"],
     "simulation.slow_ms": ["{server-0: 9}"],
+    "simulation.slow_links": ["[{from: [server-0], to: [worker-0], delay_ms: 9}]"],
     "simulation.worker_gradient_ms": ["{worker-0: 90}"],
     "simulation.cuts": ["[{nodes: [server-0], to_ms: 30}]"],
     "simulation.restarts": ["[{node: server-0, at_ms: 20}]"],

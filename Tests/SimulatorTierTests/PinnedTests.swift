@@ -40,7 +40,7 @@ import Testing
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 29) }
+  @Test func allArePinned() { #expect(Self.names.count == 32) }
 
   @Test(arguments: [
     ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),
@@ -53,6 +53,8 @@ import Testing
     ("one-server-survives-an-outage", .frozenClaims, .rollback),
     ("too-few-servers-ahead-for-a-median", .unforwardedModels, .liveness),
     ("servers-divided-by-replayed-models", .newestCheckpointsOnly, .liveness),
+    ("final-models-for-some-workers-only", .unconfirmedMedians, .liveness),
+    ("wedge-between-four-servers", .unwitnessedGathers, .contraction),
   ])
   func aScenarioStillShowsItsBug(name: String, bug: PlantedBug, invariant: Violation.Invariant) throws {
     let result = Swarm.run(try TopologyFile(path: "\(Self.directory)/\(name).yaml").read(), hooks: bug.hooks)

@@ -60,6 +60,23 @@ import Testing
     #expect(slack.contains(0) && slack.contains(1) && slack.contains(2))
   }
 
+  /// The story of the last step once knew only five servers, and so missed a stall of eight.
+  @Test func storiesHaveAllSmallSizes() {
+    let scenarios = (0..<4000).map { Swarm.scenario(of: .hostile, seed: $0, steps: 5) }
+    let stories: [(Topology) -> Bool] = [
+      { $0.settings.lingerMilliseconds <= 500 }, { $0.faults.values.contains { $0.contains("wedge") } },
+      { $0.faults.values.contains { $0.contains("divide") } },
+    ]
+    for isStory in stories {
+      #expect(Set(scenarios.filter(isStory).map(\.quorums.servers.count)).isSuperset(of: 4...9))
+    }
+  }
+
+  @Test(arguments: [Swarm.Kind.agreed, .hostile]) func theNumberOfServersCanBeChosen(kind: Swarm.Kind) {
+    let servers = Set((0..<300).map { Swarm.scenario(of: kind, seed: $0, steps: 3, servers: 7).quorums.servers })
+    #expect(servers == [Group(count: 7, byzantine: 2)])
+  }
+
   @Test func everythingThatCanGoWrongOccurs() {
     let schedules = Self.scenarios.map(\.schedule)
     let names = Set(Self.scenarios.flatMap { $0.faults.values.flatMap { $0.parts.map(\.name) } })

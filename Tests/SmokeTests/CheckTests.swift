@@ -95,9 +95,9 @@ import Testing
 
   @Test(arguments: [
     (
-      "--set servers.count=4",
-      "--set servers.count=4: servers.count: n_ps >= 3 f_ps + 2 does not hold: 4 servers of which 1 may be Byzantine "
-        + "need at least 5 servers"
+      "--set servers.count=3",
+      "--set servers.count=3: servers.count: n_ps >= 3 f_ps + 1 does not hold: 3 servers of which 1 may be Byzantine "
+        + "need at least 4 servers"
     ),
     ("--set training.stepz=3", "--set training.stepz=3: training.stepz: unknown key; did you mean 'steps'?"),
     ("--fault worker-7=reversed", "faults.worker-7: there is no worker-7; there are worker-0 to worker-6"),

@@ -11,16 +11,12 @@ quorum:
   # At the end, servers wait up to a minute for a site that still lacks the final model.
   linger_ms: 60000
 servers:
-  byzantine: 2
+  byzantine: 1
   nodes:
     - {id: server-0, host: alpha, address: "tcp://alpha:7000", bind: "tcp://*:7000"}
-    - {id: server-1, host: alpha, address: "tcp://alpha:7001", bind: "tcp://*:7001"}
-    - {id: server-2, host: beta, address: "tcp://beta:7002", bind: "tcp://*:7002"}
-    - {id: server-3, host: beta, address: "tcp://beta:7003", bind: "tcp://*:7003"}
-    - {id: server-4, host: gamma, address: "tcp://gamma:7004", bind: "tcp://*:7004"}
-    - {id: server-5, host: gamma, address: "tcp://gamma:7005", bind: "tcp://*:7005"}
-    - {id: server-6, host: delta, address: "tcp://delta:7006", bind: "tcp://*:7006"}
-    - {id: server-7, host: delta, address: "tcp://delta:7007", bind: "tcp://*:7007"}
+    - {id: server-1, host: beta, address: "tcp://beta:7001", bind: "tcp://*:7001"}
+    - {id: server-2, host: gamma, address: "tcp://gamma:7002", bind: "tcp://*:7002"}
+    - {id: server-3, host: delta, address: "tcp://delta:7003", bind: "tcp://*:7003"}
 workers:
   byzantine: 1
   nodes:

@@ -12,7 +12,7 @@ import ByzText
 ///
 /// Agreed inputs defeat this, unless slow links keep some honest servers' messages from the second half. The servers
 /// then send that half their votes, so that its deadlines run, but no relays or decisions, so that it gives up each
-/// agreement. In gathers, only that half gets their model.
+/// agreement. In gathers, only that half gets their model. They are a witness for whatever a server reports.
 struct Wedge: Sendable {
   static let parameters: [Parameter] = [
     .push(1.5, "the workers' shift, in standard deviations"),
@@ -67,8 +67,18 @@ struct Wedge: Sendable {
   private struct OnServer: Fault {
     let attack: Wedge
 
+    func intercept(_ event: Event) -> Interception {
+      guard case .received(.agreement(let received), let sender, _) = event, received.report != nil else {
+        return Interception(events: [event])
+      }
+      var echo = AgreementMessage(received.instance)
+      echo.report = received.report
+      let isHonest = attack.setting.honestServers.contains(sender)
+      return Interception(events: [event], actions: isHonest ? [.send(.agreement(echo), to: [sender])] : [])
+    }
+
     func rewrite(_ action: Action) -> [Action] {
-      guard case .send(let message, let receivers) = action, let step = message.step, !attack.rests(at: step) else {
+      guard let (message, receivers) = action.transmission, let step = message.step, !attack.rests(at: step) else {
         return [action]
       }
       let halves = attack.halves
@@ -77,11 +87,18 @@ struct Wedge: Sendable {
         return halves.shifting(action, against: attack.signs.scaled(by: -1))
       case .vector(.gatherModel, _, _):
         return attack.gathering(action, at: step)
-      case .agreement(var vote) where halves.isSecondCutOff:
+      case .agreement(var full):
+        full.report = nil
+        var vote = full
         vote.rounds = Array(vote.rounds.prefix(1))
         vote.decision = nil
-        return action.restricted { !halves.second.contains($0) }
-          + Action.send(.agreement(vote), to: receivers).restricted(to: halves.second.contains)
+        return receivers.map { receiver in
+          let isMisled = halves.isSecondCutOff && halves.second.contains(receiver)
+          return attack.setting.honestServers.contains(receiver)
+            ? .send(.agreement(isMisled ? vote : full), to: [receiver]) : action.addressed(to: [receiver])
+        }
+      case .forwarded:
+        return []
       default:
         return [action]
       }

@@ -87,6 +87,7 @@ extension AgreementMessage {
     message.announced = announced.map(falsified)
     message.rounds = rounds.map { table in table.map { $0.map(falsified) } }
     message.decision = (decision ?? vote).map(falsified)
+    message.report = report.map(falsified)
     message.memory = memory.map { _ in Statement.Hash(SIMD4(repeating: UInt64(generator.index(below: 2)))) }
     return message
   }

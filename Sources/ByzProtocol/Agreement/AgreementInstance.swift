@@ -12,6 +12,8 @@ public enum AgreementTimer: Hashable, Sendable {
   case fetchDelay
   /// The time for fetched vectors.
   case fetch
+  /// The time for `GatherWitnesses` of the decided models.
+  case witnesses
   /// A zero-delay timer that lets our vote leave before aggregation blocks the event loop.
   case flush
 }
@@ -34,7 +36,9 @@ struct AgreementInstance {
     case awaitingSenders
     /// The server requests them from other servers, and the `fetch` timer runs.
     case fetching
-    /// They did not come, so the agreement has failed.
+    /// All vectors are here, and the `witnesses` timer runs.
+    case awaitingWitnesses
+    /// The vectors or the witnesses did not come, so the agreement has failed.
     case unavailable
     /// All vectors are here, and the `flush` timer runs.
     case flushing
@@ -72,7 +76,8 @@ struct AgreementInstance {
     case .open, .deciding, .overdue, .closed: break
     case _ where agreement.decision == nil: return "is \(phase) without a decision"
     case .awaitingSenders, .fetching, .unavailable: break
-    case .flushing, .ready: if !lacking.isEmpty { return "is \(phase), and lacks the vectors of slots \(lacking)" }
+    case .awaitingWitnesses, .flushing, .ready:
+      if !lacking.isEmpty { return "is \(phase), and lacks the vectors of slots \(lacking)" }
     }
     let areAnnounced = vectors.allSatisfy { agreement.hashes[$0] == .hash($1.hash) }
     let areDecided = fetched.allSatisfy { agreement.decision?[$0] == .hash($1.hash) }
@@ -82,8 +87,7 @@ struct AgreementInstance {
   /// Whether the server must continue with its own vectors.
   var hasFailed: Bool {
     guard let decision = agreement.decision else { return phase == .overdue }
-    let decided = decision.prefix(agreement.parameters.senders).count(where: \.isHash)
-    return phase == .unavailable || decided < agreement.parameters.quorum
+    return phase == .unavailable || !agreement.parameters.hasQuorum(decision)
   }
 
   /// The decided vector of `slot`. Honest servers' models are equal, so another slot may have it.
@@ -121,12 +125,19 @@ struct AgreementInstance {
     return vector
   }
 
-  /// Releases all vectors but the decided ones that one of `servers` may still request.
+  /// The slots of the vectors that this server holds, and that `server` has not announced.
+  func slots(unknownTo server: Int) -> [Int] {
+    vectors.keys.filter { agreement.announced[server]?[$0] != agreement.hashes[$0] }.sorted()
+  }
+
+  /// Releases all vectors but those that one of `servers` may still need: as decided ones, or for its witnesses.
   mutating func close(serving servers: [Int]) {
     phase = .closed
     fetched = [:]
+    let forwardable = agreement.parameters.needsWitnesses ? servers.flatMap(slots(unknownTo:)) : []
     vectors = vectors.filter { slot, _ in
-      agreement.decision?[slot] == agreement.hashes[slot] && servers.contains { isOwed(slot, to: $0) }
+      forwardable.contains(slot)
+        || (agreement.decision?[slot] == agreement.hashes[slot] && servers.contains { isOwed(slot, to: $0) })
     }
   }
 
@@ -136,10 +147,10 @@ struct AgreementInstance {
     case (.support, _): agreement.waiveSupport()
     case (.decision, .deciding): phase = .overdue
     case (.fetchDelay, .awaitingSenders): phase = .fetching
-    case (.fetch, .fetching): phase = .unavailable
+    case (.fetch, .fetching), (.witnesses, .awaitingWitnesses): phase = .unavailable
     case (.flush, .flushing): phase = .ready
     // What the server has waited for came in time.
-    case (.decision, _), (.fetchDelay, _), (.fetch, _), (.flush, _): break
+    case (.decision, _), (.fetchDelay, _), (.fetch, _), (.witnesses, _), (.flush, _): break
     }
   }
 }

@@ -169,9 +169,13 @@ extension AgreementInstances {
     return roundTrips.maximum(skipping: deadlines.skipped)
   }
 
-  /// The live servers whose message keeps the instance from being decided, once most servers have sent theirs.
+  /// The live servers whose message keeps the instance from ending, once most servers have sent theirs.
   var laggards: [NodeID] {
-    guard let agreement = instances[current]?.agreement, agreement.decision == nil else { return [] }
+    guard let agreement = instances[current]?.agreement else { return [] }
+    if agreement.message.report != nil {
+      return servers.indices.filter { agreement.witnesses.reports[$0] == nil }.map { servers[$0] }
+    }
+    guard agreement.decision == nil else { return [] }
     let missing = servers.indices.filter {
       (agreement.isUnderWay ? agreement.vote(of: $0) : agreement.announced[$0]) == nil
     }
@@ -194,6 +198,11 @@ extension AgreementInstances {
       return .waiting(isUnderWay ? limitWait() : [])
     }
     guard instance.lacking.isEmpty else { return .waiting(fetch(quorumTime: quorumTime, at: time)) }
+    guard hasWitnesses(for: decision) else {
+      instances[current]?.phase = .awaitingWitnesses
+      let timer = current.schedule(.witnesses, after: configuration.waits.witnesses)
+      return .waiting(instance.phase == .awaitingWitnesses ? [] : [timer])
+    }
     if instance.sentAt == time, instance.phase != .ready {
       instances[current]?.phase = .flushing
       return .waiting(instance.phase == .flushing ? [] : [current.schedule(.flush, after: 0)])
@@ -204,6 +213,25 @@ extension AgreementInstances {
       convicted: senders.indices.count { decision[$0] == .convicted }, memories: Array(decision[senders.count...]))
     if instance.agreement.isFast, instance.fetched.isEmpty { return .ready(inputs, []) }
     return .ready(inputs, [.report(.inputs(step: current.step, .disputed(fetched: instance.fetched.count)))])
+  }
+
+  /// What a server does with its `own` inputs after the agreement has failed: it uses them, unless they lack witnesses.
+  mutating func fallBack(on own: StepInputs, at time: Duration) -> InputSource.Poll {
+    let gaveUp = Action.report(.inputs(step: current.step, .gaveUp))
+    guard let parameters = instances[current]?.agreement.parameters, parameters.needsWitnesses else {
+      return .ready(own, [gaveUp])
+    }
+    var hashes = HashVector(repeating: .empty, count: parameters.slots)
+    for (slot, server) in servers.enumerated() {
+      if let model = own.vectors.first(where: { $0.sender == server })?.vector { hashes[slot] = .hash(model.hash) }
+    }
+    let actions = update(current, at: time) { $0.agreement.report(hashes) }
+    return hasWitnesses(for: hashes) ? .ready(own, actions + [gaveUp]) : .waiting(actions + askAgain(at: time))
+  }
+
+  private func hasWitnesses(for inputs: HashVector) -> Bool {
+    let slots = Set(servers.indices.filter { convicted.contains(servers[$0]) })
+    return instances[current]?.agreement.witnesses.suffice(for: inputs, besides: slots) == true
   }
 
   /// Requests the lacking vectors after a delay. On slow links, the last one is often still in flight, and copies of it
@@ -258,6 +286,23 @@ extension AgreementInstances {
       actions.append(.send(.input(id, vector, of: senders(of: id.kind)[request.slot]), to: [sender]))
     }
     return message.isWaiting ? actions + answer(server, in: id, at: time) : actions
+  }
+
+  /// The models of a gather that `sender` may lack, if `message` shows that it waits for witnesses.
+  func models(lackedBy sender: NodeID, of message: AgreementMessage) -> [Message] {
+    guard message.isWaiting, message.report != nil, let instance = instances[message.instance],
+      let server = configuration.quorums.position(of: sender)
+    else { return [] }
+    // It requests this server's own model as any that it lacks.
+    return instance.slots(unknownTo: server).filter { $0 != me && $0 != server }.compactMap { slot in
+      instance.vectors[slot].map { .forwarded(.gatherModel, step: message.instance.step, $0, of: servers[slot]) }
+    }
+  }
+
+  /// Whether the server may still forward the model of `author` for the gather of `step`.
+  func holds(gatherModelOf author: NodeID, at step: Int) -> Bool {
+    configuration.quorums.position(of: author).flatMap { instances[InstanceID(.gatherModel, step: step)]?.vectors[$0] }
+      != nil
   }
 
   mutating func receivePong(of step: Int, from sender: NodeID, at time: Duration) {

@@ -68,6 +68,8 @@ public struct AgreementMessage: Hashable, Sendable {
   /// nil if that did not arrive in time.
   public var rounds: [[HashVector?]] = []
   public var decision: HashVector?
+  /// The models that the sender first meant to use in a gather, where that needs `GatherWitnesses`.
+  public var report: HashVector?
   /// The hash of the sender's rule memory, where servers compare them.
   public var memory: Statement.Hash?
   public var requests: [Request] = []
@@ -84,6 +86,7 @@ public struct AgreementMessage: Hashable, Sendable {
     func fits(_ hashes: HashVector?) -> Bool { hashes == nil || hashes?.count == parameters.slots }
     return fits(announced) && fits(decision) && rounds.count <= parameters.rounds && (rounds.isEmpty || vote != nil)
       && rounds.indices.allSatisfy { rounds[$0].count == parameters.relays(inRound: $0) && rounds[$0].allSatisfy(fits) }
+      && fits(report) && (report == nil || parameters.needsWitnesses)
       && (memory == nil || parameters.comparesMemory) && requests.count <= parameters.maxRequests
       && requests.allSatisfy { 0..<parameters.senders ~= $0.slot && 0..<parameters.servers ~= $0.holder }
   }
@@ -101,7 +104,7 @@ extension AgreementMessage: CustomStringConvertible {
       memory.map { "memory \(text(of: [.hash($0)]))" },
       vote.map { "votes \(text(of: $0))" } ?? announced.map { "announces \(text(of: $0))" },
       rounds.count > 1 ? "relays" + (rounds.count > 2 ? " twice" : "") : nil,
-      decision.map { "decides \(text(of: $0))" }, isWaiting ? "waits" : nil,
+      decision.map { "decides \(text(of: $0))" }, report.map { "reports \(text(of: $0))" }, isWaiting ? "waits" : nil,
     ]
     let asking = requests.map { "asks \($0.holder) for slot \($0.slot)" }
     return "agreement \(instance.kind) \(instance.step): " + (parts.compactMap(\.self) + asking).joined(separator: ", ")
@@ -117,7 +120,7 @@ extension AgreementMessage: CustomStringConvertible {
 /// | 1 | 1 if the sender is waiting, else 0 |
 /// | 1 | the number of rounds |
 /// | 1 or 33 | the memory, as an entry |
-/// | | the announced hash vector, the decision, and the hash vectors of all rounds |
+/// | | the announced hash vector, the decision, the report, and the hash vectors of all rounds |
 /// | 8 each | the requests: slot and holder, little-endian |
 ///
 /// A hash vector is the byte 0 if it is absent, or else 1 and its entries. An entry is 0 if it is empty, 1 and 32 bytes
@@ -135,7 +138,7 @@ extension AgreementMessage {
       }
     }
     append(memory.map(SlotEntry.hash) ?? .empty)
-    for hashes in [announced, decision] + rounds.joined() {
+    for hashes in [announced, decision, report] + rounds.joined() {
       bytes.append(hashes == nil ? 0 : 1)
       hashes?.forEach(append)
     }
@@ -148,7 +151,7 @@ extension AgreementMessage {
   /// The length of `bytes`.
   var byteCount: Int {
     func length(_ hashes: HashVector?) -> Int { hashes?.reduce(1) { $0 + ($1.isHash ? 33 : 1) } ?? 1 }
-    let ofHashes = rounds.joined().reduce(length(announced) + length(decision)) { $0 + length($1) }
+    let ofHashes = rounds.joined().reduce(length(announced) + length(decision) + length(report)) { $0 + length($1) }
     return 2 + (memory == nil ? 1 : 33) + ofHashes + 8 * requests.count
   }
 
@@ -167,6 +170,7 @@ extension AgreementMessage {
       }
       announced = try reader.hashes()
       decision = try reader.hashes()
+      report = try reader.hashes()
       rounds = try (0..<roundCount).map { try (0..<parameters.relays(inRound: $0)).map { _ in try reader.hashes() } }
       while !reader.rest.isEmpty, requests.count < parameters.maxRequests {
         requests.append(Request(slot: try reader.word(), holder: try reader.word()))

@@ -14,6 +14,8 @@ struct AgreementParameters {
   let maxFetched: Int
   /// Whether a slot for each server's memory follows those of the senders.
   let comparesMemory: Bool
+  /// Whether servers report the vectors that they mean to use, and wait for n - f such reports (`GatherWitnesses`).
+  var needsWitnesses = false
   var hooks = Hooks()
 
   /// tau: how many votes put an entry into the decision.
@@ -34,14 +36,18 @@ struct AgreementParameters {
   /// A server asks f + 1 others for a vector.
   var maxRequests: Int { senders * (byzantine + 1) }
 
+  /// Whether `hashes` stand for enough vectors for a step or a gather.
+  func hasQuorum(_ hashes: HashVector) -> Bool { hashes.prefix(senders).count(where: \.isHash) >= quorum }
+
   /// The length of a table of `AgreementMessage.rounds`.
   func relays(inRound round: Int) -> Int { (0..<round).reduce(1) { count, _ in count * servers } }
 
   /// The length of the longest valid message.
   var maxBytes: Int {
     let entry = 33
-    let hashVectors = 2 + (0..<rounds).map(relays).reduce(0, +)
-    return 2 + entry + hashVectors * (1 + slots * entry) + 8 * maxRequests
+    let hashVector = 1 + slots * entry
+    let report = needsWitnesses ? hashVector : 1
+    return 2 + entry + (2 + (0..<rounds).map(relays).reduce(0, +)) * hashVector + report + 8 * maxRequests
   }
 }
 
@@ -60,12 +66,12 @@ extension ProtocolConfiguration {
   public var maxAgreementDelayMilliseconds: Int { waits.dispute + waits.decision }
 
   /// The longest time until a server gives an agreement up; 0 without agreement.
-  package var agreementTimeoutMilliseconds: Int { waits.decision + waits.fetch }
+  package var agreementTimeoutMilliseconds: Int { waits.decision + waits.fetch + waits.witnesses }
 
   /// The length of the longest valid message; 0 without agreement.
   public var maxAgreementMessageBytes: Int {
     guard agreesOnInputs else { return 0 }
-    return max(parameters(of: quorums.workers).maxBytes, parameters(of: quorums.servers, comparesMemory: true).maxBytes)
+    return max(parameters(of: quorums.workers).maxBytes, gatherParameters(comparingMemory: true).maxBytes)
   }
 
   func milliseconds(ofVectors count: Int, atBytesPerSecond speed: Double) -> Int {
@@ -77,8 +83,13 @@ extension ProtocolConfiguration {
     guard agreesOnInputs, 0..<training.steps ~= instance.step else { return nil }
     if instance.kind == .momentum { return parameters(of: quorums.workers) }
     guard gathers(after: instance.step) else { return nil }
-    return parameters(
-      of: quorums.servers, comparesMemory: isFirstGather(after: instance.step, in: settings.memoryCheckEvery))
+    return gatherParameters(comparingMemory: isFirstGather(after: instance.step, in: settings.memoryCheckEvery))
+  }
+
+  private func gatherParameters(comparingMemory: Bool) -> AgreementParameters {
+    var gather = parameters(of: quorums.servers, comparesMemory: comparingMemory)
+    gather.needsWitnesses = hasFewServers && hooks.awaitsWitnesses
+    return gather
   }
 
   private func parameters(of senders: Group, comparesMemory: Bool = false) -> AgreementParameters {

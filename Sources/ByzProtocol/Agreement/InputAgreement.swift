@@ -34,6 +34,7 @@ struct InputAgreement {
   private var toldDecisions: [HashVector?]
   /// By round and server: the tables of `AgreementMessage.rounds`.
   private var tables: [[[HashVector?]?]]
+  private(set) var witnesses: GatherWitnesses
   private(set) var isGraceOver = false
   private var needsSupport = true
   /// How many rounds have reached their deadlines.
@@ -46,6 +47,7 @@ struct InputAgreement {
     message = AgreementMessage(instance)
     announced = Array(repeating: nil, count: parameters.servers)
     toldDecisions = announced
+    witnesses = GatherWitnesses(parameters)
     tables = Array(repeating: Array(repeating: nil, count: parameters.servers), count: parameters.rounds)
   }
 
@@ -94,6 +96,14 @@ struct InputAgreement {
       tables[round][server] = table
     }
     if toldDecisions[server] == nil { toldDecisions[server] = received.decision }
+    witnesses.note(received.report, of: server)
+  }
+
+  /// Reports `inputs` to the other servers, unless this server has reported others.
+  mutating func report(_ inputs: HashVector?) {
+    guard witnesses.note(inputs, of: me) else { return }
+    message.report = inputs
+    isMessagePending = true
   }
 
   /// Asks up to f + 1 servers that have announced the decided vector of `slot`. One of them is honest.
@@ -130,6 +140,7 @@ struct InputAgreement {
       decision = settled(by: parameters.fastQuorum)
       isFast = decision != nil
       decision = decision ?? toldDecision ?? resolvedDecision
+      report(decision)
     }
     if needsHelp, message.decision == nil, decision != nil {
       message.decision = decision

@@ -13,6 +13,10 @@ public struct ProtocolConfiguration: Sendable {
     package var toleratedLag = 0
     /// Whether a server that is behind still waits for a decision on its inputs, while one can come.
     package var awaitsDecisions = true
+    /// Whether few servers wait for `GatherWitnesses`.
+    package var awaitsWitnesses = true
+    /// Whether nodes accept a median of fewer models than a quorum, if these confirm it.
+    package var acceptsConfirmedMedians = true
     /// Whether a server puts a fetch off only for as long as a transfer can take.
     package var capsFetchDelay = true
     /// Where steps are fast, the longest pause between requests, as a multiple of `retry_ms` (`WaitPolicy`).
@@ -82,7 +86,7 @@ public struct ProtocolConfiguration: Sendable {
   /// Whether servers agree on the inputs of each step and gather.
   public var agreesOnInputs: Bool { kind.votes(with: quorums.servers) }
 
-  /// How many *other* servers' models of one step a server needs in order to adopt their median.
+  /// How many servers' models of one step a server needs in order to adopt their median.
   package var adoptionQuorum: Int { hooks.adoptionQuorum ?? quorums.adoptionQuorum }
 
   /// The context in which the momentums of `senders` are aggregated at `step`. Its seed is equal on all servers.
@@ -127,6 +131,14 @@ public struct ProtocolConfiguration: Sendable {
   /// and so are the servers that two quorums have in common.
   package var hasFewServers: Bool { agreesOnInputs && quorums.servers.count <= 4 * quorums.servers.byzantine }
 
+  /// Whether a node that has waited in vain for enough models accepts fewer that confirm their median.
+  var acceptsConfirmedMedians: Bool { hasFewServers && hooks.acceptsConfirmedMedians }
+
+  /// Whether nodes forward other nodes' vectors of `kind`.
+  package func forwards(_ kind: VectorKind) -> Bool {
+    areVectorsSigned && kind != .momentum && (kind != .gatherModel || hasFewServers)
+  }
+
   func saves(at step: Int) -> Bool {
     settings.checkpointEvery > 0 && step > 0 && step % settings.checkpointEvery == 0
   }
@@ -152,15 +164,23 @@ public struct ProtocolConfiguration: Sendable {
     agreesOnInputs && (kind == .model || kind == .gatherModel)
   }
 
+  /// Whether a server may get `message` from itself, by way of a node that forwards it. A restart may have lost the
+  /// vector, and it may be needed for a median.
+  private func isSentBack(_ message: Message) -> Bool {
+    guard areVectorsSigned, case .vector(let kind, _, _) = message else { return false }
+    return kind == .model || kind == .checkpoint
+  }
+
   /// Why `receiver` can never use `message`; nil if it may. This does not check whether a vector is finite, which takes
   /// a pass over it.
   func rejection(of message: Message, from sender: NodeID, to receiver: NodeID) -> Rejection? {
     let traits = message.traits
-    guard quorums.contains(sender), sender != receiver, traits.senders.contains(sender.role),
+    guard quorums.contains(sender), sender != receiver || isSentBack(message), traits.senders.contains(sender.role),
       traits.receivers.contains(receiver.role)
     else { return .unexpected }
     if case .hash(let kind, _, _) = message, !takesHashes(of: kind) { return .unexpected }
     if case .request(.model, _) = message, receiver.role == .worker, !areVectorsSigned { return .unexpected }
+    if case .forwarded(let kind, _, _, _) = message, !forwards(kind) { return .unexpected }
     if case .statements = message, !areVectorsSigned { return .unexpected }
     if case .generation = message, !quorums.hasServerMajority { return .unexpected }
     if case .left = message, !loop.mayEndEarly { return .unexpected }

@@ -16,9 +16,10 @@ public enum ProtocolKind: String, CaseIterable, Codable, Sendable {
   public func votes(with servers: Group) -> Bool { self == .agreed && servers.byzantine > 0 }
 
   /// The fewest replicated servers with which f = `byzantine` of them may be Byzantine.
+  /// `Documentation/concepts/quorums.md` derives these bounds.
   public func minServers(tolerating byzantine: Int) -> Int {
     switch self {
-    case .agreed: 3 * byzantine + 2
+    case .agreed: max(2, 3 * byzantine + 1)
     case .paper: 3 * byzantine + 2
     case .synchronous: 2 * byzantine + 1
     }

@@ -103,7 +103,8 @@ public struct Session: Sendable {
   private mutating func signature(under message: Message, _ given: SignedStatement?) -> SignedStatement? {
     guard let signer, let subject = message.subject else { return nil }
     let author = message.author(sentBy: node)
-    if isHonest, author != node { return given }
+    // A node's own vector that it forwards may be of an earlier process or generation, and keeps that signature.
+    if isHonest, case .forwarded = message { return given }
     if let previous = ownSignatures.last(where: { $0.statement.subject == subject }) { return previous }
     let generation = given?.statement.generation ?? generation
     let statement = Statement(by: author, of: subject, in: generation, message.vectorHash ?? Statement.Hash(.zero))
@@ -130,13 +131,15 @@ public struct Session: Sendable {
     return claimed == owner ? owner : nil
   }
 
-  /// Checks an envelope from `peer`, and returns the event for the machine. Only a forwarded vector may be of an
+  /// Checks an envelope from `peer`, and returns the event for the machine. Only a forwarded model or checkpoint may be of an
   /// earlier generation (`InheritedQuorum`).
   public mutating func receive(_ envelope: Envelope, from peer: NodeID) -> Result<Event, ReceiveError> {
     let message = envelope.message
     let signed = envelope.signed
     inFlight.receive(message, number: envelope.number, from: peer)
-    let isInherited = if case .forwarded = message { envelope.generation < generation } else { false }
+    let isInherited =
+      if case .forwarded(let kind, _, _, _) = message { kind != .gatherModel && envelope.generation < generation } else
+      { false }
     if !message.traits.crossesGenerations, envelope.generation != generation, !isInherited {
       return .failure(.generation)
     }

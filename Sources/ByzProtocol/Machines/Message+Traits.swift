@@ -78,7 +78,8 @@ extension Message {
         slot: .vector(kind, step: step))
     case .forwarded(let kind, _, _, let author):
       Traits(
-        kind == .checkpoint ? "forwardedCheckpoint" : "forwardedModel", from: .all, to: .servers,
+        kind == .checkpoint ? "forwardedCheckpoint" : "forwardedModel", from: kind == .gatherModel ? .servers : .all,
+        to: .servers,
         size: .signedVector(kind), slot: .forwarded(kind, author: author))
     case .hash(let kind, let step, _):
       Traits(

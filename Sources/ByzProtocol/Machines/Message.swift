@@ -40,7 +40,7 @@ public enum Message: Hashable, Sendable {
   ///
   /// A momentum also requests the next model or its hash (`ModelDelivery`), so a normal step needs no requests.
   case vector(VectorKind, step: Int, Vector)
-  /// A model or checkpoint of another server, with that server's signature. It counts as sent by that server.
+  /// A server's vector that another node passes on, with that server's signature. It counts as sent by that server.
   indirect case forwarded(VectorKind, step: Int, Vector, of: NodeID)
   /// Requests the vector of `step`, or a newer one if the receiver no longer keeps it. If it does not exist yet, the
   /// receiver sends it later.

@@ -72,7 +72,9 @@ extension ServerMachine {
     case .request(.model, let step):
       return sender.role == .server ? serve(sender, historyFrom: step) : serve(sender, modelFrom: step)
     case .agreement(let message):
-      return (inputs.agreement?.receive(message, from: sender, at: now) ?? []) + advance()
+      let replies = inputs.agreement?.receive(message, from: sender, at: now) ?? []
+      let models = inputs.agreement?.models(lackedBy: sender, of: message) ?? []
+      return replies + service.answer(sender, with: models, at: now) + advance()
     case .input(let instance, let vector, let author):
       if let rejection = inputs.agreement?.take(vector, of: author, in: instance) {
         return [.reject(from: sender, rejection)]

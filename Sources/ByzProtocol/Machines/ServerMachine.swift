@@ -86,7 +86,7 @@ public struct ServerMachine: TrainingMachine {
     // Restarted servers have lost their memories, and agreeing ones need equal ones.
     ruleMemory = configuration.agreesOnInputs ? RuleMemory() : state.ruleMemory
     if checkpoints == nil { recentCheckpoints = [Checkpoint(step: 0, model: model)] } else { phase = .resuming }
-    resumption = Resumption(from: checkpoints ?? recentCheckpoints, in: configuration)
+    resumption = Resumption(of: id, from: checkpoints ?? recentCheckpoints, in: configuration)
   }
 
   public var checkpoints: [Checkpoint] {
@@ -96,13 +96,15 @@ public struct ServerMachine: TrainingMachine {
     return (recentCheckpoints + skipped).sorted { $0.step < $1.step }
   }
 
-  public var keptVectors: [Message] { (resumption.fetchedQuorum(at: id) ?? catchUp.keptQuorum).forwarded }
+  public var keptVectors: [Message] { (resumption.newestFetchedQuorum ?? catchUp.keptQuorum).forwarded }
 
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     if catchUp.keptQuorum.holds(kind, step, from: author) { return true }
     return switch kind {
     case .momentum: inputs.momentums.inbox.holds(step, from: author)
-    case .gatherModel: inputs.gatherModels.inbox.hasAnswer(step, from: author)
+    case .gatherModel:
+      inputs.gatherModels.inbox.hasAnswer(step, from: author)
+        || inputs.agreement?.holds(gatherModelOf: author, at: step) == true
     case .model: catchUp.models.holds(step, from: author)
     case .checkpoint: resumption.fetched.holds(step, from: author)
     }

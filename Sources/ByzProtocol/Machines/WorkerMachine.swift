@@ -155,6 +155,7 @@ public struct WorkerMachine: TrainingMachine {
     case (.collecting, .timer(wait.retryTimer)):
       // Retry only when late: each request costs a whole model, and a hash may already be on its way.
       let isPatient = configuration.agreesOnInputs && !waitPolicy.isLate(at: now)
+      if !isPatient, hasConfirmedFinalModel { return estimate(at: configuration.training.steps) }
       return (isPatient ? [] : ask(missing) + askForNewer()) + [waitPolicy.scheduleRetry(of: wait, at: now)]
     case (.pulling(let pull), .timer(let timer)) where timer == pull.timer:
       return endPullPart()
@@ -299,6 +300,15 @@ extension WorkerMachine {
     // that worker. So request the models of step 1, whose arrival ends the wait.
     let asksAhead = models.wanted == 0 && !timers.isEmpty && configuration.agreesOnInputs
     return asksAhead ? timers + [.send(.request(.model, step: 1), to: senders)] : timers
+  }
+
+  /// Whether the final models that have arrived confirm their median. With few servers, a quorum of them may never
+  /// come, since servers that are behind at the end have nobody left to help them. The median is between honest
+  /// values, but may not be the model that gets the certificate.
+  private var hasConfirmedFinalModel: Bool {
+    configuration.acceptsConfirmedMedians
+      && models.inbox.confirmMedian(
+        of: configuration.training.steps, tolerating: configuration.quorums.servers.byzantine)
   }
 
   /// Waits up to Delta for a newer quorum if an honest server is past the wanted step. That step's inputs are most

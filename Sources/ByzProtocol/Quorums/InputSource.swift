@@ -18,11 +18,19 @@ struct StepInputs {
 /// 2. It announces its vectors, and the servers decide which ones all of them use (`AgreementInstances`). If the others
 ///    are faster, the decision comes earlier, and ends these waits.
 /// 3. If that agreement fails, or the protocol has none, the inputs are the vectors in the inbox.
+/// 4. With few servers, the inputs of a gather also need `GatherWitnesses`.
 struct InputSource {
   /// The server performs the actions in either case.
   enum Poll {
     case waiting([Action])
     case ready(StepInputs, [Action])
+
+    func following(_ earlier: [Action]) -> Poll {
+      switch self {
+      case .waiting(let actions): .waiting(earlier + actions)
+      case .ready(let inputs, let actions): .ready(inputs, earlier + actions)
+      }
+    }
   }
 
   private let id: NodeID
@@ -101,18 +109,15 @@ struct InputSource {
     let timers = hasQuorum ? awaitOthers(at: time) : []
     if hasQuorum, wait.kind == .momentum { graceLength = wait.graceLength }
     let isGraceOver = timers == nil
-    var actions = timers ?? agreement?.endGrace(at: time) ?? []
+    let actions = timers ?? agreement?.endGrace(at: time) ?? []
     // If workers are past this step, no vector is in flight any more.
     let quorumTime = wait.hasRequestedEarly ? .zero : arrivals.quorumTime
     if agreement?.hasFailed == false, let result = agreement?.poll(quorumTime: quorumTime, at: time) {
-      switch result {
-      case .waiting(let more): return .waiting(actions + more)
-      case .ready(let decided, let more): return .ready(decided, actions + more)
-      }
+      return result.following(actions)
     }
     guard isGraceOver else { return .waiting(actions) }
-    if agreement != nil { actions.append(.report(.inputs(step: wait.step, .gaveUp))) }
-    return .ready(received, actions)
+    let own = received
+    return (agreement?.fallBack(on: own, at: time) ?? .ready(own, [])).following(actions)
   }
 
   /// Records who was in time for the inputs that `poll` has returned, and whose momentums the rule has used.

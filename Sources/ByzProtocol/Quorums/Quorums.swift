@@ -3,7 +3,7 @@ import ByzAggregation
 /// The numbers of servers and workers, and their bounds.
 ///
 /// Source: El-Mhamdi et al., "Genuinely Distributed Byzantine Machine Learning" (PODC 2020, arXiv 1905.03853), section
-/// 3, for the asynchronous bounds; RESAM (ICML 2022, arXiv 2205.12173) for a single trusted server.
+/// 3, for the bounds of its asynchronous protocol; RESAM (ICML 2022, arXiv 2205.12173) for a single trusted server.
 public struct Quorums: Hashable, Sendable {
   public let servers: Group
   public let workers: Group
@@ -51,7 +51,7 @@ public struct Quorums: Hashable, Sendable {
   /// All nodes, servers first, in order.
   public var nodeIDs: [NodeID] { serverIDs + workerIDs }
 
-  /// How many *other* servers' models of one step a server needs in order to adopt their median: 2 f_ps + 1, so that
+  /// How many servers' models of one step a server needs in order to adopt their median: 2 f_ps + 1, so that
   /// honest models are a majority.
   ///
   /// With n_ps <= 3 f_ps, which a synchronous run permits, there may be fewer. There, a server that has lacked its
@@ -122,7 +122,9 @@ extension Quorums {
     let counts = countViolations
     guard counts.isEmpty else { return counts }
     var found = populationViolations(in: kind) + quorumViolations(in: kind)
-    if found.isEmpty, kind.votes(with: servers) { found = agreementViolations }
+    if kind.votes(with: servers), !found.contains(where: { $0.subject == .servers }) {
+      found = agreementViolations + found
+    }
     let isAboutWorkers = found.contains { $0.subject == .workers || $0.subject == .workerQuorum }
     // With too few workers, violations by the rule only repeat that.
     if isAboutWorkers { return found }
@@ -164,8 +166,10 @@ extension Quorums {
     let isMajorityEnough = kind == .synchronous || hasTrustedServer
     let factor = isMajorityEnough ? 2 : 3
     let condition = kind == .synchronous ? " in a synchronous run" : hasTrustedServer ? " under a trusted server" : ""
+    let furtherServers =
+      hasTrustedServer ? 1 : kind.minServers(tolerating: servers.byzantine) - factor * servers.byzantine
     return [
-      (Violation.Subject.servers, "ps", servers, isMajorityEnough ? 1 : 2), (.workers, "w", workers, 1),
+      (Violation.Subject.servers, "ps", servers, furtherServers), (.workers, "w", workers, 1),
     ].compactMap { subject, index, group, more in
       let needed = factor * group.byzantine + more
       if group.count >= needed { return nil }
@@ -187,12 +191,14 @@ extension Quorums {
         "\(inequality) does not hold: a quorum of \(quorum) \(name) must be between \(low) and \(high)"
       return [Violation(subject: subject, sentence: sentence)]
     }
+    let ofWorkers = violation(
+      .workerQuorum, "2 f_w + 1 <= q_w <= \(hasTrustedServer ? "n_w" : "n_w - f_w")", workers.quorum, of: "workers",
+      from: 2 * workers.byzantine + 1, to: workers.count - (hasTrustedServer ? 0 : workers.byzantine))
+    // Servers that vote have no choice of their quorum, as `agreementViolations` says.
+    if kind.votes(with: servers) { return ofWorkers }
     return violation(
       .serverQuorum, "2 f_ps + 2 <= q_ps <= n_ps - f_ps", servers.quorum, of: "servers",
-      from: hasTrustedServer ? 1 : 2 * servers.byzantine + 2, to: servers.count - servers.byzantine)
-      + violation(
-        .workerQuorum, "2 f_w + 1 <= q_w <= \(hasTrustedServer ? "n_w" : "n_w - f_w")", workers.quorum, of: "workers",
-        from: 2 * workers.byzantine + 1, to: workers.count - (hasTrustedServer ? 0 : workers.byzantine))
+      from: hasTrustedServer ? 1 : 2 * servers.byzantine + 2, to: servers.count - servers.byzantine) + ofWorkers
   }
 
   private var agreementViolations: [Violation] {

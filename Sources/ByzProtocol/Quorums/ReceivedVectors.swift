@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzNumerics
 
 /// A bounded store for vectors of one kind that peers sent.
@@ -7,6 +8,9 @@ protocol ReceivedVectors {
 
   /// Stores a vector for which `rejection` is nil.
   mutating func insert(_ vector: Vector, step: Int, from peer: NodeID)
+
+  /// Ordered by sender.
+  func vectors(of step: Int) -> [(sender: NodeID, vector: Vector)]
 }
 
 extension ReceivedVectors {
@@ -15,5 +19,20 @@ extension ReceivedVectors {
     guard vector.isFinite else { return .nonFinite }
     insert(vector, step: step, from: peer)
     return nil
+  }
+
+  /// Whether the vectors of `step` *confirm* their median: in every coordinate, f + 1 of them are at most the median,
+  /// and f + 1 at least. It is then between honest values, although they may be fewer than 2f + 1.
+  ///
+  /// That holds if f + 1 servers have sent the same vector. `Documentation/guides/resuming.md` shows that no weaker
+  /// condition is safe.
+  func confirmMedian(of step: Int, tolerating f: Int) -> Bool {
+    let models = vectors(of: step).map(\.vector)
+    guard models.count > f else { return false }
+    let median = coordinatewiseMedian(of: models)
+    return models.count { $0 == median } > f
+      || (0..<median.count).allSatisfy { index in
+        models.count { $0[index] <= median[index] } > f && models.count { $0[index] >= median[index] } > f
+      }
   }
 }

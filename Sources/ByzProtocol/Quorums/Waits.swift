@@ -39,6 +39,8 @@ struct Waits {
   var maxFetchDelay = 0
   /// Wait 12: a server, for the vectors that it has requested.
   var fetch = 0
+  /// Wait 13: a server that has the decided models of a gather, for the others to report the same ones.
+  var witnesses = 0
 
   /// The gather of step 0 has no longer wait, since it comes after those that have given processes time to start.
   func grace(for kind: VectorKind, at step: Int) -> Grace {
@@ -88,6 +90,8 @@ extension ProtocolConfiguration {
     waits.maxFetchDelay = transfer(of: workers.count)
     // f + 1 copies of the vectors of all Byzantine workers, behind the holder's models for the workers.
     waits.fetch = waits.decision + transfer(of: workers.byzantine * (servers.byzantine + 1) + workers.count)
+    // The others began their wait for the decision at most Delta later.
+    waits.witnesses = hasFewServers ? waits.decision + delta : 0
     return waits
   }
 

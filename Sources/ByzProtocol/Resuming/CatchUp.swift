@@ -3,9 +3,9 @@ import ByzNumerics
 /// Catching up, for a server that cannot finish its step: it was slow, disconnected or restarted, or a worker has
 /// skipped the step, and will never send its momentum.
 ///
-/// The server adopts the coordinate-wise median of at least 2 f_ps + 1 other servers' models of one later step. Most of
-/// these are honest, so every coordinate is between honest values. For the steps that it has skipped, it serves such
-/// medians, since others may still wait for its vectors.
+/// The server adopts the coordinate-wise median of at least 2 f_ps + 1 servers' models of one later step. Most of these
+/// are honest, so every coordinate is between honest values. For the steps that it has skipped, it serves such medians,
+/// since others may still wait for its vectors.
 ///
 /// With q_ps >= 3 f_ps + 1 this is always possible: an honest worker that is past a step has received q_ps models of
 /// it, at least 2 f_ps + 1 of them from honest servers.
@@ -16,7 +16,7 @@ struct CatchUp {
   private var gatherModels: PeerHistory
   /// The signed vectors of the last median that this server has adopted or resumed from.
   var keptQuorum = KeptQuorum()
-  /// How many other servers' vectors a median needs.
+  /// How many servers' vectors a median needs.
   private let quorum: Int
   private let areVectorsSigned: Bool
 

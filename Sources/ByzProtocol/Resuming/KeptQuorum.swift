@@ -2,7 +2,7 @@ import ByzNumerics
 
 /// The signed models whose median a node used last. The node forwards them to servers that have fallen behind.
 ///
-/// Such a server adopts the median of 2 f_ps + 1 other servers' models of a later step. If Byzantine servers take part
+/// Such a server adopts the median of 2 f_ps + 1 servers' models of a later step. If Byzantine servers take part
 /// until some honest ones have fallen behind, and then fall silent, too few servers have a model of that step. But each
 /// node that has completed the step has received enough, and can forward them, since they are signed.
 ///
@@ -15,7 +15,7 @@ import ByzNumerics
 /// | servers 6, 7   | sent their models to workers, and have been silent since    |
 /// | a worker       | keeps the signed models of the servers 0 to 3, 6 and 7: 6   |
 ///
-/// Every honest server catches up if n_ps >= 3 f_ps + 2:
+/// Every honest server catches up if n_ps >= 3 f_ps + 1:
 ///
 /// 1. An honest server at step t has used momentums of f_w + 1 honest workers, which keep models of step t - 1 or
 ///    newer.
@@ -28,7 +28,7 @@ import ByzNumerics
 /// If all nodes were stopped, c may be the step from which servers resumed. Then they keep checkpoints. These do not
 /// count together with models: an honest server may sign two checkpoints of one step, so a Byzantine one could send a
 /// second model as a checkpoint, and could not be convicted. So a server that has fallen behind needs 2 f_ps + 1
-/// checkpoints. Each server keeps its own and 2 f_ps + 1 others', and so has enough for any other.
+/// checkpoints. Each server keeps that many, its own among them.
 struct KeptQuorum {
   private var kind = VectorKind.model
   private var step = -1
@@ -47,11 +47,16 @@ struct KeptQuorum {
 
   var forwarded: [Message] { vectors.map { .forwarded(kind, step: step, $0.vector, of: $0.sender) } }
 
-  /// The reply to `server`, which requests vectors of `first` or newer steps.
+  /// The reply to `server`, which requests vectors of `first` or newer steps. It gets its own vector back only if the
+  /// others are fewer than `count`.
+  ///
+  /// - Parameter node: the sender, which signs its own checkpoint anew.
   func messages(for server: NodeID, from first: Int, _ count: Int, by node: NodeID) -> [Message] {
     guard step >= first else { return [] }
-    return vectors.filter { $0.sender != server }.prefix(count).map { sender, vector in
-      sender == node ? .vector(kind, step: step, vector) : .forwarded(kind, step: step, vector, of: sender)
+    let ordered = vectors.filter { $0.sender != server } + vectors.filter { $0.sender == server }
+    return ordered.prefix(count).map { sender, vector in
+      sender == node && kind == .checkpoint
+        ? .vector(kind, step: step, vector) : .forwarded(kind, step: step, vector, of: sender)
     }
   }
 }

@@ -1,4 +1,3 @@
-import ByzAggregation
 import ByzNumerics
 
 /// How servers agree on the step to continue from, after a stop or in a new generation, although f_ps of them may be
@@ -43,13 +42,14 @@ import ByzNumerics
 /// that were not restarted take part in that vote, with the checkpoints that are on their disks now.
 ///
 /// If q_ps < 3 f_ps + 1, the honest servers with the agreed step may be too few for the others to catch up from. With
-/// signed vectors, a server then also needs 2 f_ps + 1 others' checkpoints of t in rule 2, which it can forward. It
+/// signed vectors, a server then also needs 2 f_ps + 1 checkpoints of t in rule 2, its own among them, to forward. It
 /// collects them for each step separately, so that attackers cannot take a step out of the vote by offering later ones.
 struct Resumption {
   /// The checkpoints that this server can resume from, or serve to others.
   private var checkpoints: [Checkpoint]
   /// The steps of the checkpoints on its disk.
   private var onDisk: Set<Int>
+  private let id: NodeID
   private let checkpointEvery: Int
   private let lastStep: Int
   private let quorum: Int
@@ -81,7 +81,8 @@ struct Resumption {
   /// Whether the timer for the next retry is set.
   private(set) var isRetrying = false
 
-  init(from checkpoints: [Checkpoint], in configuration: ProtocolConfiguration) {
+  init(of id: NodeID, from checkpoints: [Checkpoint], in configuration: ProtocolConfiguration) {
+    self.id = id
     // A run cannot continue from its last step.
     self.checkpoints = checkpoints.filter { $0.step < configuration.training.steps && $0.model != nil }
     quorum = configuration.quorums.servers.quorum
@@ -235,26 +236,31 @@ extension Resumption {
   /// Returns whether enough checkpoints of `step` have arrived. This server then has one, too: its own, or their
   /// median.
   mutating func completeFetching(of step: Int) -> Bool {
-    guard fetched.vectors(of: step).count >= adoptionQuorum else { return false }
+    guard signedCheckpoints(of: step).count >= adoptionQuorum else { return false }
     if self[step] == nil { add(Checkpoint(step: step, model: fetched.median(of: step))) }
     if forwardsCheckpoints { forwardable.insert(step) }
     _ = updateReady()
     return true
   }
 
-  /// The checkpoint of `step` of this `server` with the signed ones of 2 f_ps + 1 others; nil if it lacks them.
-  func signedCheckpoints(of step: Int, at server: NodeID) -> KeptQuorum? {
-    guard forwardable.contains(step), let own = self[step]?.model else { return nil }
+  /// The fetched checkpoints of `step`, and this server's own where it forwards them.
+  private func signedCheckpoints(of step: Int) -> [(sender: NodeID, vector: Vector)] {
+    let others = fetched.vectors(of: step)
+    guard forwardsCheckpoints, let own = self[step]?.model, !fetched.holds(step, from: id) else { return others }
+    return [(sender: id, vector: own)] + others
+  }
+
+  /// At least 2 f_ps + 1 checkpoints of `step` to forward; nil if this server lacks them.
+  func fetchedQuorum(of step: Int) -> KeptQuorum? {
+    guard forwardable.contains(step) else { return nil }
     var quorum = KeptQuorum()
-    quorum.keep([(sender: server, vector: own)] + fetched.vectors(of: step), of: step, as: .checkpoint)
+    quorum.keep(signedCheckpoints(of: step), of: step, as: .checkpoint)
     return quorum
   }
 
-  /// The newest signed checkpoints of a step that this `server` has not reached. They do not replace
+  /// The newest signed checkpoints of a step that this server has not reached. They do not replace
   /// `CatchUp.keptQuorum`, since the servers may never agree on that step.
-  func fetchedQuorum(at server: NodeID) -> KeptQuorum? {
-    forwardable.max().flatMap { signedCheckpoints(of: $0, at: server) }
-  }
+  var newestFetchedQuorum: KeptQuorum? { forwardable.max().flatMap(fetchedQuorum) }
 
   /// Begins another round of requests. Returns false if none is needed.
   ///
@@ -268,21 +274,14 @@ extension Resumption {
     return true
   }
 
-  /// As a last resort, takes the median of fewer than 2 f_ps + 1 checkpoints, if in every coordinate f_ps + 1 of them
-  /// are at most the median, and f_ps + 1 at least. Then it is between honest values.
-  /// `Documentation/guides/resuming.md` shows that no weaker condition is safe.
+  /// As a last resort, takes the median of fewer than 2 f_ps + 1 checkpoints, if these confirm it.
   ///
   /// The step must be later than this server's own checkpoints. Otherwise one that had fallen behind and f_ps Byzantine
   /// ones could turn the run back.
   private mutating func addConfirmedCheckpoints() {
-    let needed = byzantine + 1
-    for step in fetched.steps(heldFrom: needed) where step > newestOnDisk && self[step] == nil {
-      let models = fetched.vectors(of: step).map(\.vector)
-      let median = coordinatewiseMedian(of: models)
-      let isConfirmed = (0..<median.count).allSatisfy { index in
-        models.count { $0[index] <= median[index] } >= needed && models.count { $0[index] >= median[index] } >= needed
-      }
-      if isConfirmed { add(Checkpoint(step: step, model: median)) }
+    for step in fetched.steps(heldFrom: 1)
+    where step > newestOnDisk && self[step] == nil && fetched.confirmMedian(of: step, tolerating: byzantine) {
+      add(Checkpoint(step: step, model: fetched.median(of: step)))
     }
   }
 

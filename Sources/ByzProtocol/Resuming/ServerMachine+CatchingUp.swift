@@ -27,7 +27,7 @@ extension ServerMachine {
   /// which it will skip.
   mutating func serve(_ server: NodeID, historyFrom first: Int) -> [Action] {
     let models = service.history(from: first, areSigned: configuration.areVectorsSigned)
-    let forwarded = [resumption.fetchedQuorum(at: id), catchUp.keptQuorum].flatMap {
+    let forwarded = [resumption.newestFetchedQuorum, catchUp.keptQuorum].flatMap {
       $0?.messages(for: server, from: first, configuration.adoptionQuorum, by: id) ?? []
     }
     let gathered = service.gatherModels.vectors(from: first - 1).map { Message.vector(.gatherModel, step: $0, $1) }
@@ -59,7 +59,7 @@ extension ServerMachine {
     let complete = catchUp.newestCompleteStep.flatMap {
       isResuming || ($0 > step + configuration.hooks.toleratedLag && mayAdopt) ? $0 : nil
     }
-    guard let newest = complete ?? (acceptsFewer ? stepOfRemainingServers : nil) else {
+    guard let newest = complete ?? (acceptsFewer ? confirmedStep ?? stepOfRemainingServers : nil) else {
       if !isResuming { catchUp.fillGaps(in: &service, upTo: step) }
       return []
     }
@@ -70,6 +70,16 @@ extension ServerMachine {
     let actions = move(to: newest, with: median)
     catchUp.fillGaps(in: &service, upTo: step)
     return [.report(report)] + actions
+  }
+
+  /// The newest later step whose models confirm their median. With few servers, those that kept a quorum of models may
+  /// have ended the run, or been restarted.
+  private var confirmedStep: Int? {
+    guard configuration.acceptsConfirmedMedians, mayAdopt else { return nil }
+    let byzantine = configuration.quorums.servers.byzantine
+    return catchUp.models.steps(heldFrom: 1).first {
+      $0 > step && catchUp.models.confirmMedian(of: $0, tolerating: byzantine)
+    }
   }
 
   /// With n_ps <= 3 f_ps, the step of which most models have arrived, if this server has requested them for 4 Delta

@@ -70,7 +70,7 @@ extension ServerMachine {
     ruleMemory.saved = checkpoint.aggregate
     aggregated = nil
     progress.resumedStep = checkpoint.step
-    if let signed = resumption.signedCheckpoints(of: checkpoint.step, at: id) { catchUp.keptQuorum = signed }
+    if let signed = resumption.fetchedQuorum(of: checkpoint.step) { catchUp.keptQuorum = signed }
     let warning = resumption.noteResuming(from: checkpoint.step)
     return [.report(.resumed(step: checkpoint.step, parameters: model))] + warning
       + move(to: checkpoint.step, with: model)

@@ -24,9 +24,11 @@ struct InheritedQuorum {
     replies.forget(before: .max)
   }
 
-  /// The reply to `server`, which requests models of `first` or newer steps.
+  /// The reply to `server`, which requests models of `first` or newer steps. Its own vector comes last.
   mutating func send(from first: Int, to server: NodeID, at time: Duration) -> [Action] {
-    vectors.filter { $0.signed.statement.author != server && $0.signed.statement.step >= first }.prefix(count)
+    let others = vectors.filter { $0.signed.statement.author != server }
+    let own = vectors.filter { $0.signed.statement.author == server }
+    return (others + own).filter { $0.signed.statement.step >= first }.prefix(count)
       .filter { !replies.send([$0.message], to: server, at: time).isEmpty }
       .map { .forward($0.message, $0.signed, to: [server]) }
   }

@@ -15,7 +15,7 @@ public struct SigningMachine: Machine {
   /// The first known statement of each node of the other role. If there is one of this node itself, it has lost its
   /// records before, and cannot know whether others are new.
   private var firstStatements: [NodeID: SignedStatement]
-  /// The signatures of the models and checkpoints that the machine keeps, needed to forward them.
+  /// The signatures of the servers' vectors that the machine keeps, needed to forward them.
   private var signatures: [NodeID: [Statement.Subject: SignedStatement]] = [:]
   /// The signatures of kept vectors that arrived long before their step. They are reported when it is near: others
   /// would not keep them earlier.
@@ -193,7 +193,7 @@ public struct SigningMachine: Machine {
     let actions = process(event, at: time)
     guard let signed, let subject, !actions.contains(where: \.isRejection) else { return actions }
     let author = signed.statement.author
-    if case .vector(let kind, _) = subject, kind == .model || kind == .checkpoint {
+    if case .vector(let kind, _) = subject, configuration.forwards(kind) {
       signatures[author, default: [:]][subject] = signed
       signatures[author] = signatures[author]?.filter { isKept($0.key, of: author) }
     }

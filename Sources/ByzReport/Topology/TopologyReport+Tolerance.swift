@@ -10,7 +10,8 @@ extension TopologyReport {
   /// How many nodes of each role may crash, and how many may lie.
   public var tolerance: String {
     let timing = topology.isSynchronous ? ["if honest messages arrive within quorum.delta_ms"] : []
-    return (["tolerated nodes that attack or fail:", line(of: .server), line(of: .worker)] + absences + timing)
+    return
+      (["tolerated nodes that attack or fail:", line(of: .server), line(of: .worker)] + absences + timing + drawbacks)
       .joined(separator: "\n  ")
   }
 
@@ -20,6 +21,17 @@ extension TopologyReport {
     let needed = 3 * workers.byzantine + 1
     guard topology.maxLiars(of: .worker) > 0, workers.quorum < needed else { return [] }
     return ["workers that may be late or down without reducing the protection: \(max(0, workers.count - needed))"]
+  }
+
+  /// What the agreed protocol lacks with so few servers.
+  private var drawbacks: [String] {
+    guard topology.protocolConfiguration.hasFewServers else { return [] }
+    let servers = topology.quorums.servers
+    let gathers =
+      "with fewer than \(4 * servers.byzantine + 1) servers, each gather takes one more message, and waits for links that are "
+      + "slower than quorum.delta_ms"
+    let spare = "with fewer than \(servers.count + 1) servers, none is spare: to replace one, first add the new one"
+    return [gathers] + (servers.count == topology.quorums.minRemainingServers ? [spare] : [])
   }
 
   private func line(of role: Role) -> String {

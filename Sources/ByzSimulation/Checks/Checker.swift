@@ -194,8 +194,8 @@ extension Checker {
     case .adopted(let step, let parameters, let contributors):
       // With agreement, the inputs of a gather need not include the server's own model.
       let arrived = nodes[number].arrived[slot(.model, step)]
-      let isAgreedGather = configuration.agreesOnInputs && !contributors.allSatisfy { arrived.contains($0.index) }
-      if contributors.contains(roster.id(number)) || isAgreedGather {
+      let isGather = !contributors.allSatisfy { arrived.contains($0.index) }
+      if isGather, configuration.agreesOnInputs || contributors.contains(roster.id(number)) {
         checkGather(parameters, before: step, by: number)
       } else {
         let n = quorums.servers.count
@@ -203,7 +203,8 @@ extension Checker {
         // Where safety depends on Delta, servers that are silent for long count as Byzantine.
         let timeout = VirtualTime(milliseconds: Double(4 * configuration.settings.deltaMilliseconds))
         let minCount = now >= nodes[number].advancedAt + timeout ? 1 : max(n - f, 2 * f - 1)
-        checkQuorum(contributors, n > 3 * f ? 2 * f + 1 : minCount, .model, step, by: number)
+        let needed = configuration.hasFewServers ? f + 1 : n > 3 * f ? 2 * f + 1 : minCount
+        checkQuorum(contributors, needed, .model, step, by: number)
         if n > 3 * f {
           check(parameters, within: models[step], "adopts a model of step \(step)", by: number)
         } else if holdsDelta {
@@ -235,7 +236,9 @@ extension Checker {
     switch notice {
     case .finalModel(let parameters, let contributors):
       let step = configuration.training.steps
-      checkQuorum(contributors, configuration.quorums.servers.quorum, .model, step, by: number)
+      let servers = configuration.quorums.servers
+      checkQuorum(
+        contributors, configuration.hasFewServers ? servers.byzantine + 1 : servers.quorum, .model, step, by: number)
       checkPresence(contributors, by: number, of: .model, at: step)
       if isRangeGuaranteed { check(parameters, within: models[step], "ends with a model", by: number) }
     case .stalled: return
@@ -345,7 +348,8 @@ extension Checker {
     guard let range = results[step], let index = range.coordinate(widerThan: share, of: inputs) else { return }
     report(
       .contraction, number,
-      "ends the gather of step \(step), in which coordinate \(index) went from \(inputs.text(index)) to \(range.text(index))")
+      "ends the gather of step \(step), in which coordinate \(index) went from \(inputs.text(index)) to \(range.text(index))"
+    )
     gatherResults = nil
   }
 

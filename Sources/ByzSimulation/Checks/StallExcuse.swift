@@ -5,6 +5,7 @@
 public enum StallExcuse: String, CaseIterable, Sendable {
   case workersLeft = "too few workers remain after some have left"
   case lateReturn = "a node returned after others had completed the run and exited"
+  case lateGeneration = "a generation began after nodes had completed the run and exited"
   case tooFewCheckpoints = "too few servers have a checkpoint in common"
   case knownStall = "the known stall of the paper's protocols"
 }

@@ -131,7 +131,8 @@ extension Simulation {
     let retryPause = Double(configuration.hooks.maxRetryFactor * settings.retryMilliseconds)
     let round = network.maxDelay(bytes: 4 * configuration.dimension, vectors: vectors) + retryPause
     // A planned failure may have delayed the quorum. A synchronous run waits for Delta several times in a step.
-    let longestGrace = Int((1 + settings.graceShare) * (40 * round + 1000 * planEnd.seconds))
+    // The grace period of a gather adds an eighth.
+    let longestGrace = Int(1.25 * (1 + settings.graceShare) * (40 * round + 1000 * planEnd.seconds))
     let grace =
       configuration.isSynchronous ? 20 * settings.deltaMilliseconds : min(longestGrace, settings.graceMilliseconds)
     // Servers can give up one after the other, in a step and in its gather.
@@ -159,9 +160,11 @@ extension Simulation {
   /// Why the protocol does not promise that this run ends; nil if it does.
   var excuseForStall: StallExcuse? {
     if mayStall { return .workersLeft }
-    if hasLateCrash, roster.all.contains(where: { isHonest[$0] && nodes[$0].condition == .ended && !nodes[$0].hasLeft })
-    {
-      return .lateReturn
+    let honest = roster.all.filter { isHonest[$0] }.map { nodes[$0] }
+    let exited = honest.filter { $0.condition == .ended && !$0.hasLeft }
+    if let last = exited.map(\.session.generation).min(), honest.contains(where: \.hasCrashedLate) {
+      if honest.allSatisfy({ $0.isSettled || $0.hasCrashedLate }) { return .lateReturn }
+      if honest.contains(where: { $0.session.generation > last }) { return .lateGeneration }
     }
     // Without crashes, nodes still have the signed models that those without a checkpoint need.
     let hasCrashes = !topology.schedule.restarts.isEmpty || !topology.schedule.outages.isEmpty

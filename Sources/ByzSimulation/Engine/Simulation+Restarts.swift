@@ -16,7 +16,7 @@ extension Simulation {
     if nodes[node].isSettled {
       nodes[node].isSettled = false
       nodes[node].hasLeft = false
-      hasLateCrash = true
+      nodes[node].hasCrashedLate = true
       if isHonest[node] { unfinishedNodes += 1 }
     }
     if !isFree {

@@ -79,6 +79,8 @@ public final class Simulation {
     /// Whether the run no longer waits for the node: it has reached the last step, left, stopped or ended.
     var isSettled = false
     var hasLeft = false
+    /// Whether the node crashed after announcing that it was done.
+    var hasCrashedLate = false
 
     init(machine: any Machine, session: Session) {
       self.machine = machine
@@ -119,8 +121,6 @@ public final class Simulation {
   /// Checks that the final model is certified. Nil unless the run certifies it, is timely, and has no outage.
   var certificates: CertificateChecker?
   var outages = 0
-  /// Whether a node crashed after announcing that it was done.
-  var hasLateCrash = false
   var unfinishedNodes: Int
   private var gradients: Gradients
   private var events = 0
@@ -254,7 +254,8 @@ public final class Simulation {
       }
     }
     let steps = Dictionary(uniqueKeysWithValues: roster.all.map { (roster.id($0), nodes[$0].step) })
-    return Result(violations: violations, excusedStall: excuse, steps: steps, digest: traceDigest, end: now, events: events)
+    return Result(
+      violations: violations, excusedStall: excuse, steps: steps, digest: traceDigest, end: now, events: events)
   }
 
   private var isCutShort: Bool { endsAtViolation && violations.contains { $0.invariant != .liveness } }

@@ -42,7 +42,8 @@ struct WorkerDelay {
     func linger(for delay: Int) -> [String] {
       4 * delay > topology.settings.lingerMilliseconds ? ["quorum.linger_ms=\(4 * delay)"] : []
     }
-    assignments = topology.quorums.workerIDs.prefix(workers).map { "simulation.slow_ms.\($0)=\(delay)" } + linger(for: delay)
+    assignments =
+      topology.quorums.workerIDs.prefix(workers).map { "simulation.slow_ms.\($0)=\(delay)" } + linger(for: delay)
     let configuration = topology.protocolConfiguration
     let linkDelay = min(delay + Self.deltas * configuration.agreementDeltaMilliseconds, Self.maxLinkMilliseconds)
     let links = schedule.slowLinks + [.forWedge(in: topology.quorums, delay: Double(linkDelay))]

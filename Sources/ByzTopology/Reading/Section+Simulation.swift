@@ -21,7 +21,8 @@ struct ScheduleValues {
 
   init(_ field: Field) {
     let parts = [
-      "late", "loss", "slow_ms", "slow_links", "worker_gradient_ms", "cuts", "restarts", "outages", "leaves", "adversary",
+      "late", "loss", "slow_ms", "slow_links", "worker_gradient_ms", "cuts", "restarts", "outages", "leaves",
+      "adversary",
     ]
     let section = Section<String>(field, known: ["delay_ms"] + Schedule.fields.map(\.key) + parts)
     schedule.delay = section["delay_ms"].delay(defaultValue: schedule.delay)

@@ -106,7 +106,7 @@ extension Topology {
         "The [list of the \(name)s](#list-of-nodes) with their hosts and keys, instead of `count`."),
     ]).described(
       role == .server
-        ? "Each server keeps a copy of the model. To tolerate f servers, you need at least 3f + 2 by default."
+        ? "Each server keeps a copy of the model. To tolerate f servers, you need at least 3f + 1 by default."
         : "Workers hold the training data. To tolerate f workers, you need at least 3f + 1 by default.")
   }
 

@@ -38,30 +38,28 @@ public struct TopologyTemplate: Sendable {
   ///   - hosts: the hosts as ssh knows them, `HOST` or `USER@HOST`.
   ///   - servers: n_ps; nil for the number that suits the hosts.
   ///   - workers: n_w.
-  ///   - byzantineServers: nil for the most that the default protocol permits, (n_ps - 2) / 3, and 2 at most.
+  ///   - byzantineServers: nil for the most that the default protocol permits, (n_ps - 1) / 3, and 2 at most.
   ///   - byzantineWorkers: nil for the most that the protocol and the rule permit, (n_w - 1) / 3, and 64 at most.
   public init(
     hosts: [String], servers: Int? = nil, workers: Int, byzantineServers: Int? = nil, byzantineWorkers: Int? = nil
   ) {
-    let minServers = byzantineServers.map { 3 * min(max($0, 0), PopulationValues.counts.upperBound) + 2 } ?? 0
+    let declared = byzantineServers.map { min(max($0, 0), PopulationValues.counts.upperBound) }
+    let minServers = declared.map { Self.kind(tolerating: $0).minServers(tolerating: $0) } ?? 0
     let servers = servers ?? max(minServers, Self.serverCount(forHosts: hosts.count))
     self.hosts = hosts
     self.servers = servers
     self.workers = workers
-    self.byzantineServers = byzantineServers ?? min(max(0, (servers - 2) / 3), Quorums.maxByzantineForAgreement)
+    self.byzantineServers = byzantineServers ?? min(max(0, (servers - 1) / 3), Quorums.maxByzantineForAgreement)
     self.byzantineWorkers =
       byzantineWorkers ?? min(max(0, (workers - 1) / 3), MinimumDiameterAveraging.maxByzantine)
   }
 
-  /// The number of servers with which so many hosts tolerate the most.
-  private static func serverCount(forHosts count: Int) -> Int {
-    switch count {
-    // There is no other host to rely on, so this is the smallest run that tolerates a Byzantine server.
-    case ...1: 5
-    // 3 f + 2 servers fit on four hosts with at most f each only from f = 2 on. Servers cannot agree with a larger f.
-    case 4, 8...: 8
-    default: count
-    }
+  /// One server for each host, but no more than tolerate as many Byzantine ones as can agree. A single host gets those of
+  /// the default job.
+  private static func serverCount(forHosts count: Int) -> Int { count <= 1 ? 5 : min(count, 8) }
+
+  private static func kind(tolerating byzantineServers: Int) -> ProtocolKind {
+    byzantineServers > Quorums.maxByzantineForAgreement ? .paper : .agreed
   }
 
   /// The topology's text. It can be read once every node has a key.
@@ -196,7 +194,7 @@ extension TopologyTemplate {
       # byzsgd check says what this topology guarantees. All nodes need the same file, keys included.
       name: \(name.yamlScalar)
       seed: 1
-      protocol: \(byzantineServers > Quorums.maxByzantineForAgreement ? ProtocolKind.paper : .agreed)
+      protocol: \(Self.kind(tolerating: byzantineServers))
       model: {\(model)}
       # The data directory on every host, relative to this file. A node's entry below may name another one with data: \
       PATH.
@@ -209,7 +207,7 @@ extension TopologyTemplate {
       # If you start nodes by hand, each further run with the same keys needs a new id:
       # run_id: second-run
       servers:
-        # f_ps, the number of servers that may be Byzantine: there must be at least 3 f_ps + 2 servers.
+        # f_ps, the number of servers that may be Byzantine: the agreed protocol needs at least 3 f_ps + 1 servers.
         byzantine: \(byzantineServers)
         # host: for ssh; address: where other nodes reach the server; bind: where it listens, if elsewhere.
         nodes:

@@ -29,12 +29,13 @@ public struct Codec: Sendable {
 
   /// The most messages that an honest peer sends in a row: models and gathered models of R steps for a lagging peer
   /// and, if vectors are signed, forwarded models and proofs. Each round of an agreement on inputs adds a message, as
-  /// do an announcement, a decision, a ping and a pong.
+  /// do an announcement, a decision, a ping and a pong. Few servers also report and forward the models of a gather.
   public var maxBurst: Int {
     let quorums = configuration.quorums
     let proofs = quorums.servers.byzantine + quorums.workers.byzantine
     let agreeing = configuration.agreesOnInputs ? quorums.servers.byzantine + 5 : 0
-    return 2 * retainedSteps + agreeing + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
+    let witnessing = configuration.hasFewServers ? quorums.servers.count : 0
+    return 2 * retainedSteps + agreeing + witnessing + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
   }
 
   /// Whether vectors travel in `Pieces`.
@@ -153,7 +154,8 @@ extension VectorKind {
     switch self {
     case .model: .forwardedModel
     case .checkpoint: .forwardedCheckpoint
-    case .momentum, .gatherModel: preconditionFailure("no node forwards a vector of kind \(self)")
+    case .gatherModel: .forwardedGatherModel
+    case .momentum: preconditionFailure("no node forwards a vector of kind \(self)")
     }
   }
 
@@ -220,7 +222,8 @@ extension Codec {
   /// As `claimedSender(ofVectorIn:)`, but also the author of a forwarded vector, and the sender of an input.
   func claimedAuthor(ofVectorIn frame: UnsafeRawBufferPointer) -> NodeID? {
     guard let fields = try? HeaderFields(frame), fields.digest == digest else { return nil }
-    let isOthers = [.forwardedModel, .forwardedCheckpoint, .momentumInput, .gatherInput].contains(fields.kind)
+    let isOthers = [.forwardedModel, .forwardedCheckpoint, .forwardedGatherModel, .momentumInput, .gatherInput]
+      .contains(fields.kind)
     return isOthers ? sender(of: fields) : claimedSender(ofVectorIn: frame)
   }
 
@@ -238,13 +241,9 @@ extension Codec {
     case .momentum: return try vector(.momentum, fields, payload, owner)
     case .gatherModel: return try vector(.gatherModel, fields, payload, owner)
     case .checkpoint: return try vector(.checkpoint, fields, payload, owner)
-    case .forwardedModel, .forwardedCheckpoint:
-      guard areVectorsSigned else { throw .kind(fields.kind.rawValue) }
-      let kind = fields.kind == .forwardedModel ? VectorKind.model : .checkpoint
-      guard case .vector(_, let step, let vector) = try vector(kind, fields, payload, owner),
-        let author = sender(of: fields), author.role == .server
-      else { throw .sender }
-      return .forwarded(kind, step: step, vector, of: author)
+    case .forwardedModel: return try forwarded(.model, fields, payload, owner)
+    case .forwardedCheckpoint: return try forwarded(.checkpoint, fields, payload, owner)
+    case .forwardedGatherModel: return try forwarded(.gatherModel, fields, payload, owner)
     case .modelRequest: return .request(.model, step: try step(of: fields, without: payload))
     case .momentumRequest: return .request(.momentum, step: try step(of: fields, without: payload))
     case .gatherModelRequest: return .request(.gatherModel, step: try step(of: fields, without: payload))
@@ -294,6 +293,16 @@ extension Codec {
       return .done
     case .refusal, .hello, .credit: throw .kind(fields.kind.rawValue)
     }
+  }
+
+  private func forwarded(
+    _ kind: VectorKind, _ fields: HeaderFields, _ payload: UnsafeRawBufferPointer?, _ owner: AnyObject
+  ) throws(WireError) -> Message {
+    guard configuration.forwards(kind) else { throw .kind(fields.kind.rawValue) }
+    guard case .vector(_, let step, let vector) = try vector(kind, fields, payload, owner),
+      let author = sender(of: fields), author.role == .server
+    else { throw .sender }
+    return .forwarded(kind, step: step, vector, of: author)
   }
 
   private func instance(of fields: HeaderFields, isOfStep: Bool) throws(WireError) -> InstanceID {

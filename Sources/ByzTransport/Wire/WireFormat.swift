@@ -13,7 +13,7 @@ import ByzProtocol
 /// | offset | bytes | field                                                      |
 /// | -----: | ----: | ---------------------------------------------------------- |
 /// |      0 |     4 | magic: the characters `BYZS`                               |
-/// |      4 |     2 | version, 10                                                |
+/// |      4 |     2 | version, 11                                                |
 /// |      6 |     1 | kind                                                       |
 /// |      7 |     1 | role of the sender: 0 server, 1 worker                     |
 /// |      8 |     4 | index of the sender in its role                            |
@@ -27,7 +27,7 @@ import ByzProtocol
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each, and of
 /// each hash.
 public enum WireFormat {
-  public static let version: UInt16 = 10
+  public static let version: UInt16 = 11
   /// The length of a header, in bytes.
   public static let headerLength = 64
   /// The length of a topology digest, in bytes.
@@ -49,6 +49,8 @@ public enum WireFormat {
     case forwardedModel = 7
     /// A checkpoint that another node forwards. The header names its author.
     case forwardedCheckpoint = 8
+    /// A model for a gather that another server forwards. The header names its author.
+    case forwardedGatherModel = 14
     /// The payload is an `AgreementMessage`, of a step or of a gather.
     case momentumAgreement = 9
     case gatherAgreement = 10
@@ -80,7 +82,8 @@ public enum WireFormat {
 
     var hasNumber: Bool {
       switch self {
-      case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint: true
+      case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint, .forwardedGatherModel:
+        true
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
       case .momentumAgreement, .gatherAgreement, .momentumInput, .gatherInput, .gatherModelHash, .ping, .pong: false
       case .modelHash, .resumption, .generation, .statements, .counts, .left, .done, .hello, .refusal,

@@ -124,7 +124,8 @@ struct BuggyMachine: Machine {
       checkpointAuthors = [:]
     case (.newestCheckpointsOnly, .received):
       guard let (step, _) = Self.checkpoint(in: event) else { break }
-      if checkpointAuthors.contains(where: { $0.key > step && $0.value.count >= adoptionQuorum }) { return [] }
+      // The server's own checkpoint counts, too.
+      if checkpointAuthors.contains(where: { $0.key > step && $0.value.count + 1 >= adoptionQuorum }) { return [] }
     case (.zerosAfterLoop, .left(let step)):
       return [.gradient(step: step, draw: 0, Vector(repeating: 0, count: dimension), loss: 0)]
     case (.steplessSignatures, .received(.statements(let topic, let statements), let sender, _)):

@@ -83,6 +83,10 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case ignoredDistance = "ignored-distance"
   /// A server puts a fetch off for longer than the others wait for it in a gather.
   case lateFetch = "late-fetch"
+  /// Few servers use the models of a gather without witnesses.
+  case unwitnessedGathers = "unwitnessed-gathers"
+  /// Nodes that are behind insist on a quorum of models, although fewer confirm their median.
+  case unconfirmedMedians = "unconfirmed-medians"
   /// The grace period of the first step does not grow with the time of a gradient.
   case fixedFirstGrace = "fixed-first-grace"
   /// Workers do not get the servers' signatures of the final model.
@@ -124,6 +128,10 @@ extension PlantedBug {
     case .unrepairedMemory: hooks.configure = { $0.settings.memoryCheckEvery = 1_000_000 }
     case .forgottenFinalModel: hooks.disk = { $0.statements.removeAll(where: \.statement.isOfFinalModel) }
     case .lateFetch: hooks.configure = { $0.hooks.capsFetchDelay = false }
+    case .unwitnessedGathers: hooks.configure = { $0.hooks.awaitsWitnesses = false }
+    // Confirmed medians hide the last two bugs unless the honest servers' models differ.
+    case .unconfirmedMedians, .unforwardedModels, .newestCheckpointsOnly:
+      hooks.configure = { $0.hooks.acceptsConfirmedMedians = false }
     case .sentTwice: hooks.hasHonestLinks = false
     case .trustedClaim: hooks.authenticatesPeers = false
     default: break

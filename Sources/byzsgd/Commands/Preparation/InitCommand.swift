@@ -33,7 +33,7 @@ struct InitCommand: Command {
   @Flag(help: "Address the servers by their Service names in one Kubernetes namespace, instead of by hosts.")
   var kubernetes = false
 
-  @Option(help: "The number of servers. Default: one per host, up to 8; but 8 for four hosts, and 5 for a single host.")
+  @Option(help: "The number of servers. Default: one per host, up to 8; but 5 for a single host.")
   var servers: Int?
 
   @Option(help: "The number of workers. Default: one per host, unless --workers-of sets a host's number.")
@@ -42,7 +42,7 @@ struct InitCommand: Command {
   @Option(help: ArgumentHelp("Give a large site several workers, as in alpha=3. Repeatable.", valueName: "host=number"))
   var workersOf: [String] = []
 
-  @Option(help: "How many servers may be Byzantine. Default: (servers - 2) / 3, but at most 2.")
+  @Option(help: "How many servers may be Byzantine. Default: (servers - 1) / 3, but at most 2.")
   var byzantineServers: Int?
 
   @Option(help: "How many workers may be Byzantine. Default: the maximum, (workers - 1) / 3, but at most 64.")
