@@ -194,6 +194,8 @@ extension Node {
       if watchdog.isFinishing { lifecycle.noteFinalModel() }
       if let initial = record.takeInitialModel() { evaluations?.request(initial: initial) }
       if topology.training.evaluates(after: step) { evaluations?.request(step: step, model) }
+    case .inputs(_, .lacksWitnesses(let servers)):
+      watchdog.note(awaiting: servers)
     case .nonFinite, .counted, .estimated, .rejected, .forged, .inputs:
       break
     }

@@ -76,6 +76,11 @@ final class NodeLog {
     case .inputs(let step, .gaveUp):
       let line = "the servers have not agreed on the inputs in time, and this one continues with its own"
       if let line = throttle.note(line) { logger.notice("step \(step): \(line)") }
+    case .inputs(let step, .lacksWitnesses(let servers)):
+      let line =
+        "the servers have not agreed on a gather within quorum.delta_ms, so this one waits for the messages of "
+        + servers.map(\.description).joined(separator: " or ")
+      if let line = throttle.note(line) { logger.notice("step \(step): \(line)") }
     case .inputs(let step, .clearedMemory):
       let line = "the servers' rules remember different things, so all clear their memories"
       if let line = throttle.note(line) { logger.notice("step \(step): \(line)") }

@@ -75,6 +75,8 @@ final class Watchdog {
     if receivers.allSatisfy({ $0.role == kind.sender }) { activity.noteRequest(to: receivers) }
   }
 
+  func note(awaiting peers: [NodeID]) { activity.noteRequest(to: peers) }
+
   /// Makes the checks that are due. Called in each turn of the main loop.
   ///
   /// - Parameter workingSince: when a worker began its present gradient or other request; nil if it has none.

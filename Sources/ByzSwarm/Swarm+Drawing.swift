@@ -139,7 +139,9 @@ extension Draw {
   /// In one of five scenarios, some links are slow in one direction.
   mutating func slowLinks(among nodes: [NodeID]) -> [Schedule.SlowLinks] {
     guard happens(0.2) else { return [] }
-    return [Schedule.SlowLinks(from: some(of: nodes), to: some(of: nodes), delay: milliseconds(upTo: 400))]
+    return [Schedule.SlowLinks(from: some(of: nodes), to: some(of: nodes), delay: milliseconds(upTo: 400))].filter {
+      !$0.isEmpty
+    }
   }
 
   /// In one of four scenarios all nodes stop once or twice, and half of the nodes that crash alone keep their disk.

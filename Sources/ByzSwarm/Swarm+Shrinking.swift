@@ -134,7 +134,7 @@ extension Schedule {
     schedule.slow = slow.filter { quorums.contains($0.key) }
     schedule.slowLinks = slowLinks.map {
       SlowLinks(from: $0.senders.filter(quorums.contains), to: $0.receivers.filter(quorums.contains), delay: $0.delay)
-    }.filter { !$0.senders.isEmpty && !$0.receivers.isEmpty }
+    }.filter { !$0.isEmpty }
     schedule.restarts = restarts.filter { quorums.contains($0.node) }
     schedule.workerGradients = workerGradients.filter { quorums.contains($0.key) }
     for index in outages.indices { schedule.outages[index].joining = outages[index].joining.filter(quorums.contains) }

@@ -316,9 +316,19 @@ extension Topology {
     return ["with quorum.grace_share above 1, attackers can make the waits grow; set training.gather_every to 1"]
   }
 
+  private var gatherWarnings: [String] {
+    let usual = min(training.fiftieth, TrainingParameters().gatherEvery)
+    guard protocolConfiguration.hasFewServers, knowsSteps, training.gatherEvery > usual else { return [] }
+    return [
+      "with so few servers, attackers that delay links can harm the model between two gathers; set "
+        + "training.gather_every to \(usual) or less"
+    ]
+  }
+
   /// Missing protection and fields without an effect, a sentence each. The run is permitted nevertheless.
   public var warnings: [String] {
     exposureWarnings + quorums.warnings(under: rule, settings) + leavingWarnings + protocolWarnings + graceWarnings
+      + gatherWarnings
       + ignoredFields
       + excessFaults.map { quorum in
         let faulty = quorum.nodes.count

@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzNumerics
 import Testing
 
@@ -20,28 +21,60 @@ import Testing
   }
 
   @Test(arguments: [
-    (["abc-", "abc-", "abc-"], "abc-", true),
-    (["abc-", "abc-"], "abcz", false),
-    (["abc-", "abc-", "-bcz", "-bcz"], "-bcz", false),
-    (["abc-", "abc-", "-bcz", "-bcz"], "abc-", false),
-    (["abc-", "abc-", "-bcz"], "abcz", true),
+    (["abc-", "abc-", "abc-"], "abc-", [0, 1, 2]),
+    (["abc-", "abc-", "-bcz", "-bcz"], "-bcz", [2, 3]),
+    (["abc-", "abc-", "-bcz"], "abcz", [0, 1, 2]),
     // The fourth server has signed two models.
-    (["abcy", "abcy", "abcz"], "abcz", false),
+    (["abcy", "abcy", "abcz"], "abcz", [2]),
     // A report without a quorum would be part of any set.
-    (["abc-", "abc-", "ab--"], "abc-", false),
+    (["abc-", "abc-", "ab--"], "abc-", [0, 1]),
   ])
-  func inputsMustContainTheReportsOfAQuorum(reports: [String], inputs: String, suffice: Bool) {
-    #expect(witnesses(reporting: reports).suffice(for: models(inputs), besides: []) == suffice)
+  func aSetContainsTheReportsOfItsWitnesses(reports: [String], inputs: String, servers: [Int]) {
+    #expect(witnesses(reporting: reports).servers(for: models(inputs), besides: []) == servers)
   }
 
   @Test func noModelOfAConvictedServerIsNeeded() {
-    #expect(witnesses(reporting: ["abcy", "abcz", "abc-"]).suffice(for: models("abc-"), besides: [3]))
+    #expect(witnesses(reporting: ["abcy", "abcz", "abc-"]).servers(for: models("abc-"), besides: [3]) == [0, 1, 2])
   }
 
   @Test func onlyTheFirstReportCounts() {
     var witnesses = witnesses(reporting: ["abc-", "abc-", "-bcz"])
     witnesses.note(models("abc-"), of: 2)
-    #expect(!witnesses.suffice(for: models("abc-"), besides: []))
+    #expect(witnesses.servers(for: models("abc-"), besides: []) == [0, 1])
+  }
+
+  /// The model with which the first of seven servers continues in a run of 9 steps, if it is at step 0 and has waited
+  /// in vain; nil if it stays there.
+  ///
+  /// - Parameter models: those of `step`, from the last servers.
+  private func adoption(of models: [Float], at step: Int, convicting convicted: [Int] = []) -> Vector? {
+    let configuration = ProtocolConfiguration(
+      quorums: Quorums(servers: (7, 2), workers: (4, 1)),
+      training: TrainingParameters(steps: 9, gatherEvery: 1, learningRate: LearningRate(initial: 1), momentum: nil),
+      settings: ProtocolSettings(kind: .agreed), rule: CoordinatewiseMedian(), dimension: 1)
+    var server = ServerMachine(0, configuration, model: Vector([7]))
+    let arrivals = zip(7 - models.count..<7, models).map {
+      Event.received(.vector(.model, step: step, Vector([$1])), from: .server($0))
+    }
+    // The workers have gone far ahead.
+    let requests = (0..<4).map { Event.received(.request(.model, step: 8), from: .worker($0)) }
+    let convictions = convicted.map { Event.convicted(.server($0)) }
+    for event in [.start] + arrivals + requests + convictions + [.timer(.retry(.momentum, step: 0))] {
+      _ = server.handle(event, at: .seconds(1))
+    }
+    return server.step == step ? server.model : nil
+  }
+
+  /// A server that had adopted an earlier step from three models could not bring the others there.
+  @Test func threeEqualModelsAreEnoughOnlyInTheLastStep() {
+    #expect(adoption(of: [3, 3, 3], at: 9) == Vector([3]))
+    #expect(adoption(of: [3, 3, 3], at: 8) == nil)
+    #expect(adoption(of: [3, 3, 3, 3, 3], at: 8) == Vector([3]))
+  }
+
+  @Test func convictedServersCannotKeepAFinalModelUnconfirmed() {
+    #expect(adoption(of: [3, 3, 1, 2], at: 9) == nil)
+    #expect(adoption(of: [3, 3, 1, 2], at: 9, convicting: [5, 6]) == Vector([3]))
   }
 
   @Test(
@@ -51,9 +84,8 @@ import Testing
       ([[0, 5], [1, 0], [1, 5], [1, 5]], true),
     ] as [([[Float]], Bool)])
   func aMedianIsConfirmedByThreeValuesOnEachSide(models: [[Float]], isConfirmed: Bool) {
-    var history = PeerHistory(steps: 2)
-    for (index, model) in models.enumerated() { history.insert(Vector(model), step: 7, from: .server(index)) }
-    #expect(history.confirmMedian(of: 7, tolerating: 2) == isConfirmed)
+    let received = models.enumerated().map { (sender: NodeID.server($0), vector: Vector($1)) }
+    #expect(received.confirmMedian(tolerating: 2) == isConfirmed)
   }
 
   @Test(arguments: [(3, [1, 2, 0]), (4, [1, 2, 3])]) func aServerGetsItsOwnModelBackOnlyIfItNeedsIt(

@@ -86,6 +86,17 @@ import Testing
     #expect(reported.allSatisfy { $0.count <= configuration.maxStatements })
   }
 
+  /// The second statement of the report once replaced the known one, without being compared with it.
+  @Test func aForgedProofDoesNotHideAnEquivocation() {
+    var node = node(StubMachine(id: .server(0)))
+    let first = signed(.server(4), .gatherModel, 3, 1)
+    let second = signed(.server(4), .gatherModel, 3, 2)
+    let forged = SignedStatement(first.statement, signature: [0])
+    _ = node.handle(vector(under: first), at: .zero)
+    _ = node.handle(.received(.statements(.news, [forged, second]), from: .server(4)), at: .zero)
+    #expect(convicted(node.handle(vector(under: second), at: .zero)) == [.server(4)])
+  }
+
   @Test func aByzantineNodeCanCauseFewChecks() {
     let checks = StubSigner.Checks()
     var node = node(StubMachine(id: .worker(0)), checks)

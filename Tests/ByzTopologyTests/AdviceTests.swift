@@ -28,6 +28,13 @@ import Testing
     #expect(overview.contains("none is spare") == lacksSpare)
   }
 
+  @Test(arguments: [(4, 10, false), (4, 11, true), (5, 11, false)])
+  func fewServersShouldGatherOften(servers: Int, interval: Int, warns: Bool) throws {
+    let fields = ["servers={count: \(servers), byzantine: 1}", "training={steps: 500, gather_every: \(interval)}"]
+    let warnings = try Examples.read(Self.hundred, set: fields).warnings
+    #expect(warnings.contains { $0.contains("set training.gather_every to 10 or less") } == warns)
+  }
+
   private static let hundred =
     "{model: {analytic: quadratic}, servers: {count: 1}, workers: {count: 100, byzantine: 2}}"
 

@@ -171,6 +171,10 @@ import Testing
       "{slow_links: [{from: [server-0], to: [worker-3], delay_ms: 1}]}",
       ".slow_links.0.to: there is no worker-3; there are worker-0 to worker-2"
     ),
+    (
+      "{slow_links: [{from: [worker-0], to: [worker-1], delay_ms: 1}]}",
+      ".slow_links.0: names no link; each joins a server and another node"
+    ),
     ("{slow_ms: 20}", ".slow_ms: must be a mapping from nodes to milliseconds, such as {server-0: 20}, not '20'"),
     (
       "{slow_ms: {worker-x: 20}}",

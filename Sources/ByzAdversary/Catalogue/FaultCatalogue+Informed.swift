@@ -165,8 +165,8 @@ extension FaultCatalogue {
     summary: "helps to poison half of the honest servers unnoticed",
     details: "Give this fault to workers and to a server. The workers poison half of the honest servers. The server "
       + "hides that half from the honest workers and keeps it apart in gathers, until it makes the last gather "
-      + "choose it. With agreed inputs, this needs `simulation.slow_links` to some honest servers. These are the "
-      + "other half, and the server makes their agreements fail.",
+      + "choose it. With agreed inputs, this needs `simulation.slow_links`: from the first honest server to "
+      + "the last one and to all workers, by 20 s for example. The server then makes the last one's agreements fail.",
     formula: "y = mean(honest) ± push deviation(honest) in the last layer; a server sends x ± 100 there"
   ) { Wedge($0).fault }
 

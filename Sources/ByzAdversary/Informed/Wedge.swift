@@ -16,7 +16,6 @@ import ByzText
 struct Wedge: Sendable {
   static let parameters: [Parameter] = [
     .push(1.5, "the workers' shift, in standard deviations"),
-    .integer("turn", nil, in: 1...1e9, "servers also side with the poisoned half in every so many gathers"),
     .integer("pause", nil, in: 2...1e9, "it rests in every so many gathers, and in the steps before them"),
     ServerHalves.withhold,
   ]
@@ -46,19 +45,15 @@ struct Wedge: Sendable {
     return attack
   }
 
-  private func rests(at step: Int) -> Bool { isNextGather(from: step, aMultipleOf: "pause") }
-
-  private func isNextGather(from step: Int, aMultipleOf parameter: String) -> Bool {
-    let number = step / setting.configuration.training.gatherEvery + 1
-    return setting.optional(parameter).map { number.isMultiple(of: Int($0)) } ?? false
+  private func rests(at step: Int) -> Bool {
+    let nextGather = step / setting.configuration.training.gatherEvery + 1
+    return setting.optional("pause").map { nextGather.isMultiple(of: Int($0)) } ?? false
   }
 
   /// What a server does in place of `action`, which sends its model for the gather of `step`.
   private func gathering(_ action: Action, at step: Int) -> [Action] {
     let training = setting.configuration.training
-    if step + training.gatherEvery >= training.steps || isNextGather(from: step, aMultipleOf: "turn") {
-      return halves.shifting(action, against: signs)
-    }
+    if step + training.gatherEvery >= training.steps { return halves.shifting(action, against: signs) }
     guard halves.isSecondCutOff else { return halves.shifting(action, against: signs, except: halves.second) }
     let first = setting.configuration.quorums.serverIDs.filter { !halves.second.contains($0) }
     return halves.shifting(action, against: signs.scaled(by: -1), except: first)

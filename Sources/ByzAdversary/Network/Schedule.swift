@@ -67,6 +67,13 @@ public struct Schedule: Hashable, Sendable {
       self.receivers = Set(receivers)
       self.delay = delay
     }
+
+    /// Whether none of the senders has a link to a receiver. Workers have none among themselves.
+    public var isEmpty: Bool {
+      !senders.contains { sender in
+        receivers.contains { $0 != sender && ($0.role == .server || sender.role == .server) }
+      }
+    }
   }
 
   /// Separates `nodes` from all others for a while.

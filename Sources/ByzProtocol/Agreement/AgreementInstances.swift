@@ -171,13 +171,11 @@ extension AgreementInstances {
 
   /// The live servers whose message keeps the instance from ending, once most servers have sent theirs.
   var laggards: [NodeID] {
-    guard let agreement = instances[current]?.agreement else { return [] }
-    if agreement.message.report != nil {
-      return servers.indices.filter { agreement.witnesses.reports[$0] == nil }.map { servers[$0] }
-    }
-    guard agreement.decision == nil else { return [] }
-    let missing = servers.indices.filter {
-      (agreement.isUnderWay ? agreement.vote(of: $0) : agreement.announced[$0]) == nil
+    guard let agreement = instances[current]?.agreement, agreement.decision == nil || agreement.message.report != nil
+    else { return [] }
+    let missing = servers.indices.filter { server in
+      if agreement.message.report != nil { return agreement.witnesses.reports[server] == nil }
+      return (agreement.isUnderWay ? agreement.vote(of: server) : agreement.announced[server]) == nil
     }
     return 2 * missing.count < servers.count ? Set(missing).subtracting(deadlines.skipped).map { servers[$0] } : []
   }
@@ -226,12 +224,21 @@ extension AgreementInstances {
       if let model = own.vectors.first(where: { $0.sender == server })?.vector { hashes[slot] = .hash(model.hash) }
     }
     let actions = update(current, at: time) { $0.agreement.report(hashes) }
-    return hasWitnesses(for: hashes) ? .ready(own, actions + [gaveUp]) : .waiting(actions + askAgain(at: time))
+    if hasWitnesses(for: hashes) { return .ready(own, actions + [gaveUp]) }
+    let requests = askAgain(at: time)
+    let late = Set(others).subtracting(witnesses(for: hashes).map { servers[$0] }).sorted()
+    let notice = Action.report(.inputs(step: current.step, .lacksWitnesses(late)))
+    return .waiting(actions + (requests.isEmpty ? [] : requests + [notice]))
   }
 
   private func hasWitnesses(for inputs: HashVector) -> Bool {
+    guard let parameters = instances[current]?.agreement.parameters, parameters.needsWitnesses else { return true }
+    return witnesses(for: inputs).count >= parameters.responsive
+  }
+
+  private func witnesses(for inputs: HashVector) -> [Int] {
     let slots = Set(servers.indices.filter { convicted.contains(servers[$0]) })
-    return instances[current]?.agreement.witnesses.suffice(for: inputs, besides: slots) == true
+    return instances[current]?.agreement.witnesses.servers(for: inputs, besides: slots) ?? []
   }
 
   /// Requests the lacking vectors after a delay. On slow links, the last one is often still in flight, and copies of it
@@ -290,10 +297,11 @@ extension AgreementInstances {
 
   /// The models of a gather that `sender` may lack, if `message` shows that it waits for witnesses.
   func models(lackedBy sender: NodeID, of message: AgreementMessage) -> [Message] {
-    guard message.isWaiting, message.report != nil, let instance = instances[message.instance],
+    guard message.isWaiting, message.report != nil, window.contains(message.instance.step),
+      let instance = instances[message.instance],
       let server = configuration.quorums.position(of: sender)
     else { return [] }
-    // It requests this server's own model as any that it lacks.
+    // It requests this server's own model in the usual way.
     return instance.slots(unknownTo: server).filter { $0 != me && $0 != server }.compactMap { slot in
       instance.vectors[slot].map { .forwarded(.gatherModel, step: message.instance.step, $0, of: servers[slot]) }
     }
@@ -301,8 +309,8 @@ extension AgreementInstances {
 
   /// Whether the server may still forward the model of `author` for the gather of `step`.
   func holds(gatherModelOf author: NodeID, at step: Int) -> Bool {
-    configuration.quorums.position(of: author).flatMap { instances[InstanceID(.gatherModel, step: step)]?.vectors[$0] }
-      != nil
+    guard let slot = configuration.quorums.position(of: author) else { return false }
+    return instances[InstanceID(.gatherModel, step: step)]?.vectors[slot] != nil
   }
 
   mutating func receivePong(of step: Int, from sender: NodeID, at time: Duration) {

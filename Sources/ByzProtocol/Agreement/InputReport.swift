@@ -9,6 +9,8 @@ public enum InputReport: Hashable, Sendable {
   case disputed(fetched: Int)
   /// The server continued with its own vectors.
   case gaveUp
+  /// The agreement of a gather has failed, and the server waits for some of these to become its witnesses.
+  case lacksWitnesses([NodeID])
   case missedDeadline(NodeID)
   /// A vote that has missed its deadline arrived this long after n - f others.
   case lateVote(NodeID, milliseconds: Int)

@@ -15,7 +15,7 @@ public struct ProtocolConfiguration: Sendable {
     package var awaitsDecisions = true
     /// Whether few servers wait for `GatherWitnesses`.
     package var awaitsWitnesses = true
-    /// Whether nodes accept a median of fewer models than a quorum, if these confirm it.
+    /// Whether nodes accept a median of fewer final models than a quorum, if these confirm it.
     package var acceptsConfirmedMedians = true
     /// Whether a server puts a fetch off only for as long as a transfer can take.
     package var capsFetchDelay = true
@@ -131,7 +131,7 @@ public struct ProtocolConfiguration: Sendable {
   /// and so are the servers that two quorums have in common.
   package var hasFewServers: Bool { agreesOnInputs && quorums.servers.count <= 4 * quorums.servers.byzantine }
 
-  /// Whether a node that has waited in vain for enough models accepts fewer that confirm their median.
+  /// Whether a node that has waited in vain for a quorum of final models accepts fewer that confirm their median.
   var acceptsConfirmedMedians: Bool { hasFewServers && hooks.acceptsConfirmedMedians }
 
   /// Whether nodes forward other nodes' vectors of `kind`.

@@ -131,8 +131,8 @@ public struct Session: Sendable {
     return claimed == owner ? owner : nil
   }
 
-  /// Checks an envelope from `peer`, and returns the event for the machine. Only a forwarded model or checkpoint may be of an
-  /// earlier generation (`InheritedQuorum`).
+  /// Checks an envelope from `peer`, and returns the event for the machine. Only a forwarded model or checkpoint may be
+  /// of an earlier generation (`InheritedQuorum`).
   public mutating func receive(_ envelope: Envelope, from peer: NodeID) -> Result<Event, ReceiveError> {
     let message = envelope.message
     let signed = envelope.signed

@@ -307,8 +307,8 @@ extension WorkerMachine {
   /// values, but may not be the model that gets the certificate.
   private var hasConfirmedFinalModel: Bool {
     configuration.acceptsConfirmedMedians
-      && models.inbox.confirmMedian(
-        of: configuration.training.steps, tolerating: configuration.quorums.servers.byzantine)
+      && models.inbox.vectors(of: configuration.training.steps).confirmMedian(
+        tolerating: configuration.quorums.servers.byzantine)
   }
 
   /// Waits up to Delta for a newer quorum if an honest server is past the wanted step. That step's inputs are most

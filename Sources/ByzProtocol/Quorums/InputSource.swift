@@ -51,7 +51,7 @@ struct InputSource {
   private var heardQuorumAt: Duration?
   /// The times of this step's grace period, from when it is fixed until stragglers have been considered.
   private var grace: Grace?
-  /// The longest that the grace period for this step's momentums can last; nil until the server has their quorum.
+  /// The longest that the grace period for this step's momentums can last; nil unless the server may wait for it.
   private(set) var graceLength: Duration?
   /// For how long the server has waited for each of the `laggards`, since it last reported that.
   private var waited: [NodeID: Duration] = [:]
@@ -117,7 +117,10 @@ struct InputSource {
     }
     guard isGraceOver else { return .waiting(actions) }
     let own = received
-    return (agreement?.fallBack(on: own, at: time) ?? .ready(own, [])).following(actions)
+    let result = agreement?.fallBack(on: own, at: time) ?? .ready(own, [])
+    // A server that lacks witnesses no longer waits for slow workers, and so may complain sooner.
+    if case .waiting = result { graceLength = nil }
+    return result.following(actions)
   }
 
   /// Records who was in time for the inputs that `poll` has returned, and whose momentums the rule has used.

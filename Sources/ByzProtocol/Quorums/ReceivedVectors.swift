@@ -8,9 +8,6 @@ protocol ReceivedVectors {
 
   /// Stores a vector for which `rejection` is nil.
   mutating func insert(_ vector: Vector, step: Int, from peer: NodeID)
-
-  /// Ordered by sender.
-  func vectors(of step: Int) -> [(sender: NodeID, vector: Vector)]
 }
 
 extension ReceivedVectors {
@@ -20,19 +17,21 @@ extension ReceivedVectors {
     insert(vector, step: step, from: peer)
     return nil
   }
+}
 
-  /// Whether the vectors of `step` *confirm* their median: in every coordinate, f + 1 of them are at most the median,
-  /// and f + 1 at least. It is then between honest values, although they may be fewer than 2f + 1.
+extension [(sender: NodeID, vector: Vector)] {
+  /// Whether these vectors of distinct servers *confirm* their median: in every coordinate, f + 1 of them are at most
+  /// the median, and f + 1 at least. It is then between honest values, although they may be fewer than 2f + 1.
   ///
   /// That holds if f + 1 servers have sent the same vector. `Documentation/guides/resuming.md` shows that no weaker
   /// condition is safe.
-  func confirmMedian(of step: Int, tolerating f: Int) -> Bool {
-    let models = vectors(of: step).map(\.vector)
-    guard models.count > f else { return false }
+  func confirmMedian(tolerating f: Int) -> Bool {
+    guard count > f else { return false }
+    let models = map(\.vector)
     let median = coordinatewiseMedian(of: models)
-    return models.count { $0 == median } > f
-      || (0..<median.count).allSatisfy { index in
-        models.count { $0[index] <= median[index] } > f && models.count { $0[index] >= median[index] } > f
-      }
+    if models.count(where: { $0 == median }) > f { return true }
+    return (0..<median.count).allSatisfy { index in
+      models.count { $0[index] <= median[index] } > f && models.count { $0[index] >= median[index] } > f
+    }
   }
 }

@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzNumerics
 
 /// Catching up, for a server that cannot finish its step: it was slow, disconnected or restarted, or a worker has
@@ -42,11 +43,10 @@ struct CatchUp {
     gatherModels.take(gatherModel, step: step, from: server)
   }
 
-  /// The median of the models of `step`, and their senders. Signed models are kept for other servers.
-  mutating func adopt(_ step: Int) -> (median: Vector, contributors: [NodeID]) {
-    let inputs = models.vectors(of: step)
+  /// The median of `inputs`, which are models of `step`. Signed models are kept for other servers.
+  mutating func adopt(_ inputs: [(sender: NodeID, vector: Vector)], of step: Int) -> Vector {
     if areVectorsSigned { keptQuorum.keep(inputs, of: step) }
-    return (models.median(of: step), inputs.map(\.sender))
+    return coordinatewiseMedian(of: inputs.map(\.vector))
   }
 
   /// Gives `service` the medians that it lacks of the skipped steps up to `current`, and of their gathers.

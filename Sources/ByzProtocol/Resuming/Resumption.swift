@@ -30,7 +30,7 @@ import ByzNumerics
 /// All continue from step 10. If checkpoints at q_ps servers were enough, server-0 would continue from step 20, and the
 /// others would wait for it forever.
 ///
-/// A server without a checkpoint of such a step uses the median of 2 f_ps + 1 others'. So all honest servers have a
+/// A server without a checkpoint of such a step uses the median of 2 f_ps + 1 servers'. So all honest servers have a
 /// step in common, even if some had fallen far behind or have lost their checkpoints.
 ///
 /// Servers that join a run have only the initial model, which the others may still keep, too. So that the run does not
@@ -280,7 +280,7 @@ extension Resumption {
   /// ones could turn the run back.
   private mutating func addConfirmedCheckpoints() {
     for step in fetched.steps(heldFrom: 1)
-    where step > newestOnDisk && self[step] == nil && fetched.confirmMedian(of: step, tolerating: byzantine) {
+    where step > newestOnDisk && self[step] == nil && fetched.vectors(of: step).confirmMedian(tolerating: byzantine) {
       add(Checkpoint(step: step, model: fetched.median(of: step)))
     }
   }

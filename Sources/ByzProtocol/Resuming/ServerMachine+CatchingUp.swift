@@ -59,12 +59,19 @@ extension ServerMachine {
     let complete = catchUp.newestCompleteStep.flatMap {
       isResuming || ($0 > step + configuration.hooks.toleratedLag && mayAdopt) ? $0 : nil
     }
-    guard let newest = complete ?? (acceptsFewer ? confirmedStep ?? stepOfRemainingServers : nil) else {
-      if !isResuming { catchUp.fillGaps(in: &service, upTo: step) }
-      return []
+    if let newest = complete ?? (acceptsFewer ? stepOfRemainingServers : nil) {
+      return adopt(catchUp.models.vectors(of: newest), of: newest)
     }
-    let (median, contributors) = catchUp.adopt(newest)
-    let report = Report.adopted(step: newest, parameters: median, contributors: contributors)
+    if acceptsFewer, mayAdopt, let models = confirmedFinalModels {
+      return adopt(models, of: configuration.training.steps)
+    }
+    if !isResuming { catchUp.fillGaps(in: &service, upTo: step) }
+    return []
+  }
+
+  private mutating func adopt(_ models: [(sender: NodeID, vector: Vector)], of newest: Int) -> [Action] {
+    let median = catchUp.adopt(models, of: newest)
+    let report = Report.adopted(step: newest, parameters: median, contributors: models.map(\.sender))
     keepGatherModels(before: newest)
     progress.step = newest
     let actions = move(to: newest, with: median)
@@ -72,14 +79,17 @@ extension ServerMachine {
     return [.report(report)] + actions
   }
 
-  /// The newest later step whose models confirm their median. With few servers, those that kept a quorum of models may
-  /// have ended the run, or been restarted.
-  private var confirmedStep: Int? {
-    guard configuration.acceptsConfirmedMedians, mayAdopt else { return nil }
-    let byzantine = configuration.quorums.servers.byzantine
-    return catchUp.models.steps(heldFrom: 1).first {
-      $0 > step && catchUp.models.confirmMedian(of: $0, tolerating: byzantine)
-    }
+  /// The final models that have arrived, if they confirm their median. With few servers, the nodes that kept a quorum
+  /// of them may have exited.
+  ///
+  /// Earlier steps need a quorum, since this server could not bring others to a step with fewer models to forward. For
+  /// the last step it can: a server that holds other models of the same authors convicts these.
+  private var confirmedFinalModels: [(sender: NodeID, vector: Vector)]? {
+    guard configuration.acceptsConfirmedMedians else { return nil }
+    let convicted = inputs.gatherModels.convicted
+    let models = catchUp.models.vectors(of: configuration.training.steps).filter { !convicted.contains($0.sender) }
+    return models.confirmMedian(tolerating: max(0, configuration.quorums.servers.byzantine - convicted.count))
+      ? models : nil
   }
 
   /// With n_ps <= 3 f_ps, the step of which most models have arrived, if this server has requested them for 4 Delta
@@ -146,7 +156,7 @@ extension ServerMachine {
 
   /// Servers that have passed this step may never vote in it. They have if this one could adopt their models.
   mutating func limitAgreementIfPassed() -> [Action] {
-    let hasLaterModels = catchUp.newestCompleteStep ?? step > step
+    let hasLaterModels = catchUp.newestCompleteStep ?? step > step || confirmedFinalModels != nil
     let hasGatherModels =
       inputs.gatherModels.inbox.count(of: inputs.gatherModels.wanted) >= configuration.adoptionQuorum
     guard hasLaterModels || (inputs.wait.kind == .momentum && hasGatherModels) else { return [] }

@@ -97,7 +97,8 @@ struct EquivocationDetector {
       if isGenuine(known), let evidence {
         proofs[evidence.author] = evidence
         found.append(evidence)
-      } else if isNear(signed, step) {
+      } else if other == nil, isNear(signed, step) {
+        // After a forged `other`, this would replace a known statement that it has not been compared with.
         store(Known(signed: signed))
       }
     }

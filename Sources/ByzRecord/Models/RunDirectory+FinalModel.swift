@@ -3,7 +3,7 @@ import ByzProtocol
 import ByzTopology
 
 extension RunDirectory {
-  /// The model with which `worker` has ended: the median of a quorum of servers' models after the last step, in the
+  /// The model with which `worker` has ended: a median of the servers' models after the last step, in the
   /// precision in which they travel. It is as trustworthy as that worker.
   ///
   /// - Throws: if the worker has not got that model, or its file is damaged.

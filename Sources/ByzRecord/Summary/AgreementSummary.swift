@@ -39,7 +39,7 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
       disputed += 1
       fetched += vectors
     case .requested(let models): requested += models
-    case .few, .sentHash, .waited: break
+    case .few, .sentHash, .waited, .lacksWitnesses: break
     case .gaveUp: failed += 1
     case .missedDeadline(let server): lateVotes["\(server)", default: LateVotes()].count += 1
     case .lateVote(let server, let milliseconds):

@@ -28,8 +28,8 @@ extension TopologyReport {
     guard topology.protocolConfiguration.hasFewServers else { return [] }
     let servers = topology.quorums.servers
     let gathers =
-      "with fewer than \(4 * servers.byzantine + 1) servers, each gather takes one more message, and waits for links that are "
-      + "slower than quorum.delta_ms"
+      "with fewer than \(4 * servers.byzantine + 1) servers, each gather takes one more message, and waits for "
+      + "links that are slower than quorum.delta_ms"
     let spare = "with fewer than \(servers.count + 1) servers, none is spare: to replace one, first add the new one"
     return [gathers] + (servers.count == topology.quorums.minRemainingServers ? [spare] : [])
   }

@@ -203,8 +203,9 @@ extension Checker {
         // Where safety depends on Delta, servers that are silent for long count as Byzantine.
         let timeout = VirtualTime(milliseconds: Double(4 * configuration.settings.deltaMilliseconds))
         let minCount = now >= nodes[number].advancedAt + timeout ? 1 : max(n - f, 2 * f - 1)
-        let needed = configuration.hasFewServers ? f + 1 : n > 3 * f ? 2 * f + 1 : minCount
-        checkQuorum(contributors, needed, .model, step, by: number)
+        // Fewer final models may confirm their median, which the next check covers.
+        let mayBeFewer = configuration.hasFewServers && step == configuration.training.steps
+        if !mayBeFewer { checkQuorum(contributors, n > 3 * f ? 2 * f + 1 : minCount, .model, step, by: number) }
         if n > 3 * f {
           check(parameters, within: models[step], "adopts a model of step \(step)", by: number)
         } else if holdsDelta {
@@ -346,10 +347,8 @@ extension Checker {
     let servers = configuration.quorums.servers
     let share = 1 - 1 / Float(servers.count - 2 * servers.byzantine)
     guard let range = results[step], let index = range.coordinate(widerThan: share, of: inputs) else { return }
-    report(
-      .contraction, number,
-      "ends the gather of step \(step), in which coordinate \(index) went from \(inputs.text(index)) to \(range.text(index))"
-    )
+    let ranges = "\(range.text(index)), after \(inputs.text(index)) before"
+    report(.contraction, number, "ends the gather of step \(step) with coordinate \(index) at \(ranges)")
     gatherResults = nil
   }
 

@@ -23,7 +23,7 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     /// coordinate.
     case range
     /// In the agreed protocol with n_ps <= 4 f_ps, each gather but the last brings the honest servers closer in every
-    /// coordinate, whatever the delays. This is checked until a server is restarted or convicted, or a generation begins.
+    /// coordinate, whatever the delays. A restart or a conviction of a server, or a generation, ends this check.
     case contraction
     /// Where workers can leave, no step is decided without honest updates: each has 2 f_w + 1 momentums, so that the
     /// rule has its full f, and every honest worker among them has computed that step.

@@ -46,8 +46,8 @@ struct WorkerDelay {
       topology.quorums.workerIDs.prefix(workers).map { "simulation.slow_ms.\($0)=\(delay)" } + linger(for: delay)
     let configuration = topology.protocolConfiguration
     let linkDelay = min(delay + Self.deltas * configuration.agreementDeltaMilliseconds, Self.maxLinkMilliseconds)
-    let links = schedule.slowLinks + [.forWedge(in: topology.quorums, delay: Double(linkDelay))]
-    let assignment = "simulation.slow_links=[\(links.map(\.yaml).joined(separator: ", "))]"
-    linkAssignments = configuration.hasFewServers ? [assignment] + linger(for: linkDelay) : nil
+    let links = Schedule.SlowLinks.forWedge(in: topology.quorums, delay: Double(linkDelay))
+    linkAssignments =
+      configuration.hasFewServers ? ["simulation.slow_links=[\(links.yaml)]"] + linger(for: linkDelay) : nil
   }
 }

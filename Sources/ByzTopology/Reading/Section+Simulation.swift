@@ -84,7 +84,11 @@ struct ScheduleValues {
     let receivers = nodes(in: section["to"], "the receivers")
     mentions += senders.map { ([$0], section["from"]) } + receivers.map { ([$0], section["to"]) }
     let delay = section["delay_ms"].time("the additional delay")
-    schedule.slowLinks.append(Schedule.SlowLinks(from: senders, to: receivers, delay: delay))
+    let links = Schedule.SlowLinks(from: senders, to: receivers, delay: delay)
+    if links.isEmpty, !senders.isEmpty, !receivers.isEmpty {
+      item.report("names no link; each joins a server and another node")
+    }
+    schedule.slowLinks.append(links)
   }
 
   private mutating func read(cut item: Field) {

@@ -54,8 +54,7 @@ public struct TopologyTemplate: Sendable {
       byzantineWorkers ?? min(max(0, (workers - 1) / 3), MinimumDiameterAveraging.maxByzantine)
   }
 
-  /// One server for each host, but no more than tolerate as many Byzantine ones as can agree. A single host gets those of
-  /// the default job.
+  /// One server for each host, and five for a single one. More than eight would tolerate no further Byzantine server.
   private static func serverCount(forHosts count: Int) -> Int { count <= 1 ? 5 : min(count, 8) }
 
   private static func kind(tolerating byzantineServers: Int) -> ProtocolKind {

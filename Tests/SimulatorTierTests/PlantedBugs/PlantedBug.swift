@@ -85,7 +85,7 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case lateFetch = "late-fetch"
   /// Few servers use the models of a gather without witnesses.
   case unwitnessedGathers = "unwitnessed-gathers"
-  /// Nodes that are behind insist on a quorum of models, although fewer confirm their median.
+  /// Nodes that are behind insist on a quorum of final models, although fewer confirm their median.
   case unconfirmedMedians = "unconfirmed-medians"
   /// The grace period of the first step does not grow with the time of a gradient.
   case fixedFirstGrace = "fixed-first-grace"
@@ -129,8 +129,7 @@ extension PlantedBug {
     case .forgottenFinalModel: hooks.disk = { $0.statements.removeAll(where: \.statement.isOfFinalModel) }
     case .lateFetch: hooks.configure = { $0.hooks.capsFetchDelay = false }
     case .unwitnessedGathers: hooks.configure = { $0.hooks.awaitsWitnesses = false }
-    // Confirmed medians hide the last two bugs unless the honest servers' models differ.
-    case .unconfirmedMedians, .unforwardedModels, .newestCheckpointsOnly:
+    case .unconfirmedMedians:
       hooks.configure = { $0.hooks.acceptsConfirmedMedians = false }
     case .sentTwice: hooks.hasHonestLinks = false
     case .trustedClaim: hooks.authenticatesPeers = false

@@ -49,7 +49,7 @@ import Testing
     Case(.hastyGeneration, .generations, seed: 5_005, steps: 20, .paper),
     Case(.forgottenDepartures, .liveness, seed: 5_060, steps: 20, .paper),
     Case(.frozenClaims, .rollback, seed: 5_062, steps: 40, .paper),
-    Case(.creditedForwarder, .quorum, seed: 9_480, steps: 6, .hostile),
+    Case(.creditedForwarder, .quorum, seed: 9_538, steps: 6, .hostile),
     Case(.shortDeadlines, .agreement, seed: 5_003, steps: 20, .agreed),
     Case(.earlyGivingUp, .agreement, seed: 5_009, steps: 20, .agreed),
     Case(.shortGrace, .agreement, seed: 6_051, steps: 14, .agreed),
@@ -58,10 +58,10 @@ import Testing
     Case(.uncheckedHashes, .range, seed: 5_041, steps: 12, .agreed),
     Case(.unrepairedMemory, .agreement, seed: 6_114, steps: 30, .agreed),
     Case(.ignoredDistance, .agreement, seed: 6_476, steps: 4, .agreed),
-    Case(.lateFetch, .agreement, seed: 5_643, steps: 4, .agreed),
+    Case(.lateFetch, .agreement, seed: 5_692, steps: 4, .agreed),
     Case(.fixedFirstGrace, .agreement, seed: 5_177, steps: 3, .agreed),
     Case(.unwitnessedGathers, .contraction, seed: 5_026, steps: 12, .hostile),
-    Case(.unconfirmedMedians, .liveness, seed: 5_567, steps: 5, .hostile),
+    Case(.unconfirmedMedians, .liveness, seed: 5_789, steps: 5, .hostile),
     Case(.unsentSignatures, .certificate, seed: 5_005, steps: 3, .agreed),
   ]
 
