@@ -78,7 +78,7 @@ extension Draw {
 
     let roundTrip = 2 * topology.quorums.serverIDs.map { schedule.slow[$0] ?? 0 }.sorted().suffix(2).reduce(delay, +)
     let delta = max(roundTrip * pick([1, 1, 3]), happens(0.4) ? min(500, 30 * gradient) : 0)
-    settings.deltaMilliseconds = Int(delta.rounded(.up))
+    settings.deltaMilliseconds = Int(delta) + 1
     settings.retainedSteps = max(3, Int((roundTrip / gradient).rounded(.up)))
     topology.schedule = schedule
     topology.settings = settings

@@ -28,6 +28,8 @@ import Testing
   func fixedBugsDoNotReturn(name: String, backsOff: Bool) throws {
     let (topology, result) = try Self.run(name, backsOff: backsOff)
     #expect(result.violations.isEmpty, "\(result.violations)")
+    // The others stop if too many workers leave.
+    guard topology.schedule.leaves.count < topology.quorums.workers.count else { return }
     for (node, step) in result.steps where topology.faults[node] == nil && topology.schedule.leaves[node] == nil {
       #expect(step == topology.training.steps, "\(node)")
     }
@@ -40,7 +42,7 @@ import Testing
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 32) }
+  @Test func allArePinned() { #expect(Self.names.count == 33) }
 
   @Test(arguments: [
     ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),

@@ -29,6 +29,8 @@ public struct SigningMachine: Machine {
   private var reportedAt = 0
   /// Whether the wrapped machine has finished, and the node only waits for the signatures of its certificate.
   private var awaitsSignatures = false
+  /// Whether the node's last farewell said that it leaves. It then needs no certificate.
+  private var hasLeft = false
 
   /// Wraps `machine`, which has not started.
   public init(_ machine: some Machine, _ configuration: ProtocolConfiguration, _ signing: Signing) {
@@ -61,7 +63,7 @@ public struct SigningMachine: Machine {
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     if awaitsSignatures { return awaitSignatures(event) }
     let actions = finalSignatures.add(to: react(to: event, at: time), of: machine, in: generation)
-    guard case .finish? = actions.last, finalSignatures.areIncomplete(in: generation) else { return actions }
+    guard case .finish? = actions.last, !hasLeft, finalSignatures.areIncomplete(in: generation) else { return actions }
     // A server's `done` may have overtaken its signatures.
     awaitsSignatures = true
     return actions.dropLast() + [.schedule(.linger, afterMilliseconds: configuration.agreementDeltaMilliseconds)]
@@ -151,6 +153,7 @@ public struct SigningMachine: Machine {
         proofs += recordEarly()
       }
       if case .enter(let generation, _, _) = action { enter(generation) }
+      if case .send(let message, _) = action, message.isFarewell { hasLeft = message != .done }
       if action.isFarewell || step >= reportedAt + configuration.reportInterval { actions += report() }
       if case .send(let message, let receivers) = action, case .forwarded = message {
         if let (original, signed) = withSignature(message) { actions.append(.forward(original, signed, to: receivers)) }

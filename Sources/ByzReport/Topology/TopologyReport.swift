@@ -125,7 +125,7 @@ public struct TopologyReport {
       delta > topology.settings.deltaMilliseconds ? "more than quorum.delta_ms, for this model" : "quorum.delta_ms"
     return """
       agreement on inputs:
-        honest servers hold the same model while their votes take at most half of Delta = \(delta) ms (\(origin)),
+        honest servers hold the same model while their votes take less than half of Delta = \(delta) ms (\(origin)),
           and none of them restarts or falls more than \(topology.settings.retainedSteps) steps behind \
       (quorum.retained_steps)
         attackers can add \(configuration.maxAgreementDelayMilliseconds) ms to each step and gather, besides the \

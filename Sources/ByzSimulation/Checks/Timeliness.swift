@@ -7,8 +7,8 @@ import ByzTopology
 /// They follow from the times in a topology alone, and never from what the nodes did. Otherwise a protocol that keeps
 /// a worker late would be excused because the worker is late.
 extension Topology {
-  /// Whether servers agree on inputs and, apart from restarts, outages and cuts, a message between any two takes at
-  /// most half of Delta, and nodes keep their vectors for a round trip.
+  /// Whether servers agree on inputs and, apart from restarts, outages and cuts, a message between any two takes
+  /// less than half of Delta, and nodes keep their vectors for a round trip.
   package var isTimely: Bool {
     let hasBoundedDelays =
       schedule.late == nil && schedule.loss == nil && schedule.adversary == nil && schedule.bandwidth == nil
@@ -21,7 +21,7 @@ extension Topology {
     let hop = farthestPair.reduce(schedule.delay.upperBound, +)
     // A fetch takes three hops from the others' decision.
     let stepsPerHop = min(Double(settings.retainedSteps) / 2, Double(configuration.agreementReach - 2) / 3)
-    return 2 * hop <= Double(configuration.agreementDeltaMilliseconds) && hop <= stepsPerHop * fastestGradient
+    return 2 * hop < Double(configuration.agreementDeltaMilliseconds) && hop <= stepsPerHop * fastestGradient
   }
 
   /// The honest workers that every step must use: their gradient and four messages take at most 1 + `grace_share` times
