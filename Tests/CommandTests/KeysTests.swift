@@ -180,7 +180,7 @@ import Testing
     (
       "--host alpha:22 --servers 5 --workers 7", "--host 'alpha:22': must be HOST or USER@HOST, without a port"
     ),
-    ("--host alpha --servers 5 --workers 7 --byzantine-servers 2", "n_ps >= 3 f_ps + 2 does not hold"),
+    ("--host alpha --servers 5 --workers 7 --byzantine-servers 2", "n_ps >= 3 f_ps + 1 does not hold"),
     ("--host alpha --servers 5 --workers 7 --port 65535", "--port 65535: the 5 servers listen at ports"),
     ("--host alpha --servers five --workers 7", "The value 'five' is invalid"),
     ("--host alpha --servers 5 --workers 7 --output /nowhere/t.yaml", "cannot write /nowhere/t.yaml: No such file"),
