@@ -303,7 +303,7 @@ extension WorkerMachine {
   }
 
   /// Whether the final models that have arrived confirm their median. With few servers, a quorum of them may never
-  /// come, since servers that are behind at the end have nobody left to help them. The median is between honest
+  /// come, since the nodes that could help a lagging server may have exited. The median is between honest
   /// values, but may not be the model that gets the certificate.
   private var hasConfirmedFinalModel: Bool {
     configuration.acceptsConfirmedMedians
