@@ -11,8 +11,9 @@ import Foundation
 
 /// Decides for every command whether and how a program runs, before any of its code does.
 ///
-/// A program is *proposed* if the command has `--site` or `--sandbox`, or finds keys of `byzsgd keys --site`. It then
-/// runs from a sealed copy, in a sandbox. Any other program is the user's own, and runs as it is.
+/// A program is *proposed* if the command has `--site` or `--sandbox`, finds keys of `byzsgd keys --site`, or has a
+/// topology with other hosts or sites of which this account has no `Authorship`. It then runs from a sealed copy, in a
+/// sandbox. Any other program is the user's own, and runs as it is.
 ///
 /// | command | calls | which checks |
 /// | --- | --- | --- |
@@ -28,6 +29,10 @@ package struct Admission {
   private let run: RunDirectory?
   /// Absolute paths that the user has named for the program, as with `--data`. They need no grant.
   package var namedPaths: [String] = []
+  /// Whether another command has started this one. It has judged the topology, and passes any sandbox on.
+  package var hasLauncher = false
+  /// Whether the program writes files for others. It then reads no path that this command has not granted.
+  package var isForExport = false
 
   /// - Parameters:
   ///   - site: the value of `--site`; by default, the site of `run`.
@@ -79,9 +84,9 @@ package struct Admission {
     let terms = try site == nil ? nil : terms(of: topology, for: nodes, by: consent, continuing: nil, advice: advice)
     if terms != nil { try checkOwnKeys(in: topology) }
     try require(
-      topology.code().isEmpty || choice.sandbox == false || site == nil && choice.sandbox == nil,
-      "pods cannot make a sandbox, so the program can read its node's key and use the network; accept that with "
-        + "--no-sandbox")
+      topology.code().isEmpty || !(choice.sandbox ?? (site != nil || isReceived(topology))),
+      "pods cannot make a sandbox, so the program can read its node's key and use the network; only for a program "
+        + "that you trust, accept that with --no-sandbox")
     try require(choice.grants == Grants(), "pods have no sandbox; leave out the options that begin with --allow")
     return terms
   }
@@ -129,7 +134,17 @@ package struct Admission {
   private func grants(beside keys: KeyDirectory?) throws -> Grants {
     var grants = choice.grants
     if let keys { try checkingUsage { try grants.add(Grants(storedIn: keys, isNamed: keys.path == namedKeys)) } }
+    if isForExport { grants.paths = choice.grants.paths }
     return grants
+  }
+
+  /// Whether a partner may have written `topology`.
+  private func isReceived(_ topology: Topology) -> Bool {
+    guard topology.namesOtherHosts, !hasLauncher, !Authorship.hasWritten(path) else { return false }
+    // For a run directory, the keys were made beside the program or above it.
+    let programs = topology.code().map(\.source.directory)
+    let directories = [TopologyFile(path: path).directory] + programs + programs.map(parentDirectory)
+    return !directories.contains { Authorship.hasMadeKeys(of: topology, in: $0) }
   }
 
   /// As `confine(_:for:)`, for all nodes and the Python files of `consent`.
@@ -156,8 +171,13 @@ package struct Admission {
     let ancestors = sequence(first: directory, next: parentDirectory).prefix(directory.pathNames.count)
     let allKeys = [presumedKeys] + ancestors.map { KeyDirectory(path: "\($0)/keys") }
     let siteKeys = allKeys.first(where: \.isOfSite)
-    let wantsSandbox =
-      choice.sandbox ?? (site != nil || siteKeys != nil || run?.hasProposedProgram(in: topology) == true)
+    let isOfSite = site != nil || siteKeys != nil || run?.hasProposedProgram(in: topology) == true
+    let wantsSandbox = choice.sandbox ?? (isOfSite || isReceived(topology))
+    if wantsSandbox, choice.sandbox == nil, !isOfSite {
+      note(
+        "note: \(path) names other hosts or sites, so its program counts as a partner's, and runs in a sandbox; see "
+          + "Documentation/reference/sandbox.md#when-it-applies")
+    }
     guard wantsSandbox || siteKeys != nil || sealed != nil else {
       try require(choice.grants == Grants(), "the options that begin with --allow need --sandbox")
       return false
@@ -166,7 +186,12 @@ package struct Admission {
     for warning in program.warnings where SandboxOptions.Choice.inherited == nil { note("warning: \(warning)") }
     let grants = try grants(beside: siteKeys)
     let own = SiteDirectories(keys: allKeys.map(\.path), run: run?.path, program: directory)
-    let data = data ?? topology.programData(of: nodes)
+    var data = data ?? topology.programData(of: nodes)
+    if isForExport, wantsSandbox {
+      data.removeAll { path in !grants.paths.contains { realPath(path).isWithin(realPath($0)) } }
+      let granted = grants.paths.isEmpty ? "" : ", except for \(shortList(grants.paths.sorted()))"
+      note("note: the program can write all that it reads into the export, so it gets no data and no paths\(granted)")
+    }
     let inputs = try own.inputs(data: data, of: topology, granted: grants.paths.sorted() + namedPaths)
     if namedPaths.contains(where: data.contains), !grants.paths.isEmpty {
       note("warning: --data has no effect on a program that finds its data in \(shortList(grants.paths.sorted()))")

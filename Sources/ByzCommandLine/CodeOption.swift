@@ -65,9 +65,13 @@ package struct CodeOption: ParsableArguments {
   }
 
   /// Reads, admits and prepares a topology whose nodes all run in this process.
-  package func prepare(_ path: String, overriding assignments: [String], faults: [String] = []) throws -> Topology {
+  package func prepare(
+    _ path: String, overriding assignments: [String], faults: [String] = [], hasLauncher: Bool = false
+  ) throws -> Topology {
     let (topology, consent) = try read(path, overriding: assignments, faults: faults)
-    return try Admission(path, sandbox).confine(topology, by: consent).prepare(running: topology.quorums.nodeIDs)
+    var admission = try Admission(path, sandbox)
+    admission.hasLauncher = hasLauncher
+    return try admission.confine(topology, by: consent).prepare(running: topology.quorums.nodeIDs)
   }
 }
 

@@ -6,7 +6,7 @@ import Foundation
 
 /// Whether a program runs in a sandbox, and what it may reach there.
 package struct SandboxOptions: ParsableArguments {
-  @Flag(inversion: .prefixedNo, help: "Isolate the program from your keys, files and network. Default: only at a site.")
+  @Flag(inversion: .prefixedNo, help: "Isolate the program from your keys, files and network. Default: if proposed.")
   var sandbox: Bool?
 
   @Option(help: ArgumentHelp("Let the program read this path. Repeatable.", valueName: "path"), completion: .file())

@@ -1,4 +1,5 @@
 import ByzPOSIX
+import ByzRecord
 import ByzSystem
 import Foundation
 
@@ -12,6 +13,7 @@ public func editFile(at path: String, from previous: String, to text: String) th
     throw Failure(description: "\(path) was changed by another program; run the command again")
   }
   let real = realPath(path)
+  let isOwn = Authorship.hasWritten(path)
   let temporary = "\(real).\(UUID().uuidString.prefix(6))"
   do {
     guard case let status = try FilePath(real).stat(), status.type == .regular else {
@@ -25,6 +27,7 @@ public func editFile(at path: String, from previous: String, to text: String) th
       try Errno.check(fchmod(file.rawValue, status.permissions.rawValue))
     }
     try Errno.check(rename(temporary, real))
+    if isOwn { Authorship.record(fileAt: path) }
   } catch {
     unlink(temporary)
     throw Failure(description: "cannot write \(path): \(error)")

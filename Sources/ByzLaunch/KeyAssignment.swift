@@ -86,6 +86,8 @@ public struct KeyAssignment {
     self.directory = directory
   }
 
+  package var newKeys: [PublicKey] { secrets.values.map(\.publicKey) }
+
   /// Writes the new secret keys, then the topology.
   public func write() throws {
     for (id, secret) in secrets.sorted(by: { $0.key < $1.key }) { try directory.write(secret, of: "\(id)") }

@@ -85,6 +85,13 @@ package final class VectorStore: Sendable {
     return Vector(borrowing: base, count: vector.count, halves: vector.halves, owner: copy)
   }
 
+  /// A vector in a file that is never reused, written by `body`; nil after setting `failure`.
+  package func makeVectorOnDisk(count: Int, _ body: (UnsafeMutableBufferPointer<Float>) -> Void) -> Vector? {
+    guard let file = makeFileOnDisk(byteCount: 4 * count), let base = file.bytes.baseAddress else { return nil }
+    body(file.bytes.bindMemory(to: Float.self))
+    return Vector(borrowing: base, count: count, halves: 0, owner: file)
+  }
+
   private func borrowMemory(byteCount: Int) -> VectorFile? {
     guard let memory, byteCount <= settings.memoryBytes else { return nil }
     return buffers.withLock { buffers in

@@ -48,6 +48,11 @@ final class ProgramGradients: DescendingSource {
     return try worker.finish(with: parameters, of: worker.run.steps)
   }
 
+  /// The files of a sandboxed program appear only when it has ended.
+  func awaitEnd(unless isCancelled: () -> Bool) {
+    if Confinement.current?.sandbox != nil, worker.model.program.hasOutput { worker.model.release() }
+  }
+
   var finalWarnings: [String] { worker.finalWarnings }
 
   private func payingOnce(for step: Int, draw: Int, _ compute: () throws -> GradientSample) throws -> GradientSample {

@@ -8,6 +8,7 @@ extension PythonModel {
   /// - Throws: an error in the program, or the reason why it cannot save the model.
   public func save(_ parameters: Vector, seed: UInt64, to path: String) throws {
     program.place(state: path)
+    defer { release() }
     try order(PythonRequest(task: .save, path: path), seed: seed, at: parameters)
   }
 
@@ -20,6 +21,7 @@ extension PythonModel {
     for parameters: Vector, seed: UInt64, local: (state: String, step: Int)?, to path: String
   ) throws {
     program.place(output: parentDirectory(of: path), state: local?.state)
+    defer { release() }
     try order(PythonRequest(task: .add, step: local?.step, state: local?.state, path: path), seed: seed, at: parameters)
   }
 

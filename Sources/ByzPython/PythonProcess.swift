@@ -97,7 +97,7 @@ final class PythonProcess {
       variables["PYTHONHASHSEED"] = "0"
       variables["OMP_NUM_THREADS"] = variables["OMP_NUM_THREADS"] ?? "\(workspace.threads)"
     }
-    let python = sandbox.map { $0.command(writing: options.workspace?.writable ?? []) + [$0.interpreter] }
+    let python = try sandbox?.python(in: options.workspace, data: Confinement.current?.data ?? [])
     let command = (python ?? [Self.interpreter]) + [try Self.package(), Confinement.location(of: path)]
     process = try ChildProcess(
       "\(Self.interpreter), the Python for \(name.map { _ in "your functions" } ?? path)", command + options.arguments,
@@ -128,7 +128,16 @@ final class PythonProcess {
     return error(exitText)
   }
 
-  deinit { process.kill() }
+  deinit { kill() }
+
+  /// The warden of a sandbox first sweeps the program's files.
+  private func kill() {
+    if isSandboxed {
+      shutdown(socket.rawValue, Int32(SHUT_RDWR))
+      process.wait(atMostMilliseconds: ChildProcess.saveTimeout)
+    }
+    process.kill()
+  }
 
   /// The Python interpreter: BYZSGD_PYTHON, or that of an active virtual environment, or the first one in PATH.
   static var interpreter: String {
@@ -211,7 +220,7 @@ final class PythonProcess {
       if case let ready = poll(&event, 1, Int32(Self.pollMilliseconds)), ready < 1, isRunning {
         if ready == 0, !process.isPaused { waitedMilliseconds += Self.pollMilliseconds }
         guard let limit, waitedMilliseconds > limit else { continue }
-        process.kill()
+        kill()
         throw PythonError(program: program, problem: "it took longer than step_limit_ms: \(limit)", isOverLimit: true)
       }
       var buffer = [UInt8](repeating: 0, count: 1 << 16)

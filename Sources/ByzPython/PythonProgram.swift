@@ -1,5 +1,6 @@
 import ByzFields
 import ByzNumerics
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzText
@@ -58,6 +59,9 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
 
   /// Whether the program may have validation data; true if it has not been started.
   var mayValidate: Bool { lock.withLock { running?.process.validates ?? true } }
+
+  /// Whether it has a working directory that lasts.
+  var hasOutput: Bool { lock.withLock { placed.workspace?.output != nil } }
 
   /// Whether the process runs.
   var isRunning: Bool { lock.withLock { running?.process.isRunning ?? false } }
@@ -155,19 +159,26 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     _ request: PythonRequest, at parameters: Vector?, of running: Running
   ) throws -> (Answer, Vector) {
     let memory = running.memory
+    // A proposed program can keep whatever it gets, and open a read-only file again for writing. So it gets only
+    // copies, in memory that the node uses for nothing else, and the node copies the result before it uses it.
+    let isSandboxed = running.process.isSandboxed
     func location(of vector: Vector) -> PythonRequest.Location? {
       vector.file == nil ? memory.offset(of: vector).map { .offset($0) } : .attached
     }
     func makeVector(_ write: (UnsafeMutableBufferPointer<Float>) -> Void) throws -> Vector {
-      let isFile = VectorStore.takes(4 * memory.count)
-      let vector = isFile ? Vector(uninitialized: memory.count, writing: write) : memory.makeVector(write)
+      let vector: Vector? =
+        switch VectorStore.takes(4 * memory.count) ? VectorStore.current : nil {
+        case .some where !isSandboxed: Vector(uninitialized: memory.count, writing: write)
+        case let store? where store.settings.spillsVectors: store.makeVectorOnDisk(count: memory.count, write)
+        default: memory.makeVector(write)
+        }
       if let vector, location(of: vector) != nil { return vector }
       let problem = VectorStore.current?.failure ?? "out of memory for another vector of \(memory.count) elements"
       throw PythonError(program: path, problem: problem)
     }
     // Vectors that the program can see already need not be copied.
     let visible = try parameters.map(\.decoded).map { parameters in
-      try location(of: parameters) != nil
+      try !isSandboxed && location(of: parameters) != nil
         ? parameters
         : makeVector { target in parameters.withUnsafeBufferPointer { _ = target.update(fromContentsOf: $0) } }
     }
@@ -176,21 +187,35 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     request.parameters = visible.flatMap(location)
     request.result = location(of: result)
     if let store = VectorStore.current?.settings, store.spillsVectors {
-      request.scratch = running.process.isSandboxed ? placed.workspace?.state : store.directory
+      request.scratch = isSandboxed ? placed.workspace?.state : store.directory
     }
     let files = [visible, result].compactMap { $0?.file?.path }
     do {
-      return try withExtendedLifetime(visible) {
-        (try running.process.ask(request, attaching: files, within: request.limitMilliseconds), result)
+      let answer: Answer = try withExtendedLifetime(visible) {
+        try running.process.ask(request, attaching: files, within: request.limitMilliseconds)
       }
+      return (answer, isSandboxed ? try copy(of: result) : result)
     } catch let error as PythonError where !error.continues {
       self.running?.hasFailed = true
       throw error
     }
   }
 
+  /// Reads a file without its mapping, which would kill the node if the program has truncated the file.
+  private func copy(of result: Vector) throws -> Vector {
+    guard let file = result.file else { return result.withUnsafeBufferPointer { Vector($0) } }
+    defer { withExtendedLifetime(file) {} }
+    return try Vector(uninitialized: result.count) { elements in
+      guard try OwnedDescriptor(file.path).fill(UnsafeMutableRawBufferPointer(elements)) == file.bytes.count else {
+        throw PythonError(program: path, problem: "it has truncated the file of its result")
+      }
+    }
+  }
+
   private func start(seed: UInt64) throws -> Running {
     if let running, running.seed == seed, !running.hasFailed { return running }
+    // The new process needs the working directory of the previous one.
+    running = nil
     let (process, description) = try PythonProcess.start(source, placed, seed: seed)
     startCount += 1
     ProgramEvent.started.send()

@@ -10,6 +10,8 @@ package struct Sandbox: Sendable {
   package enum Mount: Equatable, Sendable {
     case readable
     case writable
+    /// A working directory, which has `uncheckedSuffix` on the host while the program runs.
+    case output
     /// Another directory, read-only.
     case replaced(by: String)
     /// An empty, read-only directory.
@@ -19,13 +21,14 @@ package struct Sandbox: Sendable {
   }
 
   /// The absolute path of Python.
-  let interpreter: String
+  private let interpreter: String
   /// A pipe to standard error that drops control characters. A program could read a terminal or a file.
   let errorOutput: Int32
   private var mounts: [String: Mount] = [:]
   private let variables: [String]
   private let hasNetwork: Bool
 
+  package static let uncheckedSuffix = ".unchecked"
   private static let system = ["/usr", "/sys", "/opt/rocm"]
   /// These are links into /usr on most systems.
   private static let systemLinks = ["/bin", "/sbin", "/lib", "/lib64"]
@@ -61,12 +64,11 @@ package struct Sandbox: Sendable {
     // Libraries keep caches there.
     for path in ["/tmp", homeDirectory] where path != "/" { mounts[path] = .temporary }
     mounts.merge(own) { $1 }
-    let test = try? ChildProcess.run(command(writing: []) + ["/bin/true"])
+    let test = try? ChildProcess.run(command(mounting: mounts) + ["/bin/true"])
     guard test?.exitReason == .exited(0) else {
       throw Failure(
         description: "cannot make a sandbox for the program: \(test?.errors ?? "bwrap is not installed"). It needs the "
-          + "package bubblewrap, and user namespaces (Documentation/reference/sandbox.md). With --no-sandbox, the "
-          + "program runs with all rights of your account, and can read your keys")
+          + "package bubblewrap, and user namespaces (Documentation/reference/sandbox.md)")
     }
   }
 
@@ -79,10 +81,33 @@ package struct Sandbox: Sendable {
     return values.merging(ProcessInfo.processInfo.environment.filter { variables.contains($0.key) }) { $1 }
   }
 
-  /// What precedes a command that is to run in the sandbox, and may change the existing `paths`.
+  private struct WardenOrder: Encodable {
+    let sandbox, writable: [String]
+    let output, unchecked: String?
+    /// A pattern for the targets of links that are removed without a warning.
+    let dataLinks: String
+  }
+
+  /// The command that starts Python in the sandbox, under `warden.py`. It ends when its standard input is closed.
   ///
-  /// - Important: the sandbox ends with the thread that starts it.
-  func command(writing paths: [String]) -> [String] {
+  /// - Parameter data: the site's data directories. They are empty for a process without data, such as that of a rule.
+  func python(in workspace: Workspace?, data: [String]) throws -> [String] {
+    var all = mounts
+    for path in data + data.map(realPath) where workspace?.data == nil {
+      all = all.filter { !$0.key.isBeneath(path) }
+      all[path] = .hidden
+    }
+    for path in workspace?.writable ?? [] { all[path] = path == workspace?.output ? .output : .writable }
+    let order = WardenOrder(
+      sandbox: command(mounting: all), writable: all.filter { [.writable, .output].contains($0.value) }.map(\.key),
+      output: workspace?.output, unchecked: workspace?.output.map { $0 + Self.uncheckedSuffix },
+      dataLinks: workspace?.data.map { realPath($0) + "/*" } ?? "")
+    let warden = try PythonProcess.package() + "/_node/warden.py"
+    return [interpreter, "-I", "-S", warden, String(decoding: try JSON.text(of: order), as: UTF8.self), interpreter]
+  }
+
+  /// What precedes a command that is to run in the sandbox.
+  private func command(mounting all: [String: Mount]) -> [String] {
     var command = ["bwrap", "--unshare-all", "--unshare-user", "--die-with-parent", "--new-session"]
     // Under root, a program could otherwise mount a path again as writable, or change settings of the kernel.
     command += ["--cap-drop", "ALL", "--proc", "/proc", "--ro-bind", "/proc/sys", "/proc/sys"]
@@ -90,7 +115,6 @@ package struct Sandbox: Sendable {
     for name in UntrustedDirectory.names(at: "/dev", beneath: "/") where Self.devices.contains(where: name.hasPrefix) {
       command += ["--dev-bind", "/dev/\(name)", "/dev/\(name)"]
     }
-    let all = mounts.merging(paths.map { ($0, .writable) }) { $1 }
     var readOnly = ["/"]
     // A directory comes before what is in it.
     for (path, mount) in all.sorted(by: { $0.key < $1.key }) {
@@ -101,6 +125,7 @@ package struct Sandbox: Sendable {
         command += ["--symlink", realPath(path), path]
       case .readable: command += ["--ro-bind", path, path]
       case .writable: command += ["--bind", path, path]
+      case .output: command += ["--bind", path + Self.uncheckedSuffix, path]
       case .replaced(let source): command += ["--ro-bind", source, path]
       case .temporary: command += ["--tmpfs", path]
       case .hidden:

@@ -58,7 +58,7 @@ public final class SimulatedRun {
       records[node] = try NodeRecord(of: node, in: topology, directory: directory, clock: clock)
       best[node] = BestModels(of: node, in: topology, directory: directory)
     }
-    try topology.yaml.write(toFile: directory.topology, atomically: true, encoding: .utf8)
+    try directory.write(topology)
   }
 
   /// Runs to the end and writes the run's summary.

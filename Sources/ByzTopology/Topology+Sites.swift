@@ -14,8 +14,12 @@ extension Topology {
     guard own.isEmpty else { return own }
     let known = sites.map { $0.name.shown() }.joined(separator: ", ")
     throw Failure(
-      description: "--site \(site?.shown() ?? ""): no node has this site or host; there are: \(known). For all nodes, "
-        + "leave the option out")
+      description: "--site \(site?.shown() ?? ""): no node has this site or host; there are: \(known)")
+  }
+
+  /// Whether any node has a site, a host, or an address that other hosts can reach.
+  package var namesOtherHosts: Bool {
+    nodes.values.contains { $0.site != nil || $0.host != nil || $0.address.map(AddressSyntax.isLocal) == false }
   }
 
   /// What to do for the operator of a worker that hears from too few servers. It cannot know whether they have ended.

@@ -180,9 +180,8 @@ extension Manifests {
       "node", "\(node)", "\(Pod.configuration)/topology.yaml", "--resume", "--run-directory", Pod.runDirectory,
       "--keys", Pod.keys, "--signing-records", Pod.state, "--metrics", "\(WebAddress.everywhere):\(Pod.metricsPort)",
     ]
-    if settings.terms?.program != nil {
-      arguments += ["--no-sandbox"] + (files.dataPaths[node].map { ["--allow-path", $0] } ?? [])
-    }
+    if !topology.code().isEmpty { arguments.append("--no-sandbox") }
+    if settings.terms?.program != nil, let data = files.dataPaths[node] { arguments += ["--allow-path", data] }
     let ports: KeyValuePairs = ["metrics": Pod.metricsPort, "links": topology.nodes[node]?.port]
     let variables: KeyValuePairs = [
       "HOME": "/tmp", "XDG_STATE_HOME": Pod.state, Pod.secretVariable: names.secret,

@@ -13,12 +13,13 @@ extension RunDirectory {
     read(siteFile, atMost: 1024).map { String(decoding: $0, as: UTF8.self).trimmingCharacters(in: .newlines) }
   }
 
-  /// Records that only the nodes of `site` run here.
+  /// Records that only the nodes of `site` run here, and closes the directory to other users.
   package func mark(asOfSite site: String) throws {
     if let reason = ByzSystem.makeDirectories(Self.absolute(path)) {
       throw RunDirectoryFailure(
         description: "cannot write the run directory \(path): \(reason); name one with --run-directory")
     }
+    chmod(path, 0o700)
     try replaceFile(at: siteFile, with: Data("\(site)\n".utf8))
   }
 
@@ -36,6 +37,11 @@ extension RunDirectory {
   /// The nodes that this directory is for: those of `site`, or all if `topology` has no such site.
   package func ownNodes(in topology: Topology) -> [NodeID] {
     (try? topology.nodes(ofSite: site)) ?? topology.quorums.nodeIDs
+  }
+
+  /// Whether the nodes have only files that other sites may get, as after `collect` from the archives of sites.
+  package var isShareable: Bool {
+    !presentNodes.isEmpty && presentNodes.flatMap(names).allSatisfy { NodeFile.kind(of: $0)?.audience == .partners }
   }
 
   /// The files that other sites may get, relative to this directory.

@@ -2,6 +2,7 @@ import ByzFields
 import ByzMetrics
 import ByzPOSIX
 import ByzProtocol
+import ByzPython
 import ByzSystem
 import ByzText
 import ByzTopology
@@ -86,6 +87,9 @@ public struct RunDirectory: Sendable {
       Glibc.link(self.topology, "\(path)/topology-\(previous.digestText.prefix(8)).yaml")
     }
     try replaceFile(at: self.topology, with: Data(topology.yaml.utf8))
+    if topology.namesOtherHosts, topology.code().contains(where: { PermittedCode.isUnconfined($0.path) }) {
+      Authorship.record(fileAt: self.topology)
+    }
   }
 
   /// Deletes the files that say how the run ended, since it is resumed.

@@ -1,7 +1,7 @@
 struct Figure {
   /// The name in pages and on the command line, such as `accuracy`.
   let id: String
-  let title: String
+  var title: String
   /// Also describes the figure for users who cannot see it.
   let caption: String
   let drawing: SVGDrawing

@@ -57,7 +57,8 @@ enum Style {
     h1{font-size:1.6rem;margin:.2rem 0}h2{font-size:1.05rem;margin:0 0 .4rem}
     p{max-width:50rem;margin:.4rem 0}section>h2{margin-top:1.4rem}.name,th[scope=row]{white-space:nowrap}
     .overview{align-items:start;max-width:75rem}.overview table{font-size:.9rem}
-    .lead{font-size:1.2rem;margin-bottom:.8rem}#warnings p{border-left:.2rem solid var(--c1);padding-left:.7rem}
+    .lead{font-size:1.2rem;margin-bottom:.8rem}
+    #warnings p,#private p{border-left:.2rem solid var(--c1);padding-left:.7rem}
     .figures{display:grid;gap:1.2rem;grid-template-columns:repeat(auto-fit,minmax(min(100%,26rem),1fr));margin:1.2rem 0}
     figure{margin:0;padding:.8rem;border:1px solid var(--rule);border-radius:.5rem;break-inside:avoid}
     figcaption{color:var(--faint);font-size:.85rem;margin-top:.4rem}

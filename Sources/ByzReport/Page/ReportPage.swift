@@ -40,13 +40,23 @@ public struct ReportPage {
     return charts + [subject.flatMap(NodeDiagram.figure)].compactMap(\.self)
   }
 
+  /// Whether the report may quote a user's program, or show results on a site's own data.
+  public var isPrivate: Bool {
+    runs.contains { run in
+      let mayHaveOwnData = run.topology.namesOtherHosts || !run.topology.code().isEmpty
+      return run.site != nil || mayHaveOwnData && !run.directory.isShareable
+    }
+  }
+
   public var page: String { document(titled: title, "\(fragments.map(\.element))\(configuration)") }
 
   /// The figures as SVG files, with names such as `accuracy.svg`. Those of a sweep have CSV files beside them.
   public var pictures: [(name: String, content: String)] {
     // A metric's name may contain any printable character.
     let usual = CharacterSet.alphanumerics.union(CharacterSet(charactersIn: "-_."))
-    let timeline = subject.flatMap { Timeline($0.diagnosis(), isLive: $0.summary == nil)?.figure }
+    var timeline = subject.flatMap { Timeline($0.diagnosis(), isLive: $0.summary == nil)?.figure }
+    // The charts have only what partners may get.
+    if isPrivate { timeline?.title += " (private)" }
     return (figures + [timeline].compactMap(\.self)).flatMap {
       figure -> [(name: String, content: String)] in
       let name = figure.id.addingPercentEncoding(withAllowedCharacters: usual) ?? "figure"
@@ -94,7 +104,12 @@ public struct ReportPage {
       RunOverview(run: $0, diagnosis: diagnosis, figure: figures.popFirst())
     }
     let first = sweep?.markup ?? overview?.markup ?? comparison
-    var fragments = [Fragment(id: "result", content: first)]
+    let notice: Markup = """
+      <p><strong>This report is private.</strong> It can show results on your own data, and errors that quote them. \
+      Partners get <code>byzsgd pack</code> instead.</p>
+      """
+    var fragments = isPrivate ? [Fragment(id: "private", content: notice)] : []
+    fragments.append(Fragment(id: "result", content: first))
     func add(_ id: String, _ heading: Markup, _ paragraphs: [Markup]) {
       if paragraphs.isEmpty { return }
       fragments.append(

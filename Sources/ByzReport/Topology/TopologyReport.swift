@@ -41,7 +41,7 @@ public struct TopologyReport {
   /// What to do if the topology does not describe its program's model.
   public static func howToDescribe(_ path: String) -> String {
     "the topology does not describe the program's model; byzsgd describe \(path.shellQuoted) runs the program and adds "
-      + "the description"
+      + "the description. Add --sandbox if others have written the program"
   }
 
   /// The topology's digest, with a note on injected faults, which it does not cover.
@@ -57,8 +57,8 @@ public struct TopologyReport {
     let keyless = topology.security == .curve ? topology.quorums.nodeIDs.count - topology.publicKeys.count : 0
     guard keyless == 0 else {
       return
-        "digest: not known: \(keyless == 1 ? "a node lacks" : "\(keyless) nodes lack") a public key, which byzsgd keys "
-        + "makes on the node's host"
+        "digest: not known: \(keyless == 1 ? "a node lacks" : "\(keyless) nodes lack") a public key, which each site "
+        + "makes with byzsgd keys --site"
     }
     let advice = "\n  sites that distrust each other compare the value of byzsgd keys --site, which covers more"
     return """

@@ -12,7 +12,9 @@ import Foundation
 extension RunLaunch {
   func admission() throws -> Admission {
     let run = previous?.directory ?? RunDirectory(path: RunDirectory.absolute(directoryPath))
-    return try Admission(topologyPath, options.code.sandbox, site: site, keys: options.hosts.keys, run: run)
+    var admission = try Admission(topologyPath, options.code.sandbox, site: site, keys: options.hosts.keys, run: run)
+    admission.hasLauncher = isPartOfSweep
+    return admission
   }
 
   /// Checks the keys, the terms and the run's id, and confines the program. No code of the topology has run before.

@@ -214,8 +214,8 @@ struct RunLaunch {
       let elsewhere = RemoteHost.servers(in: topology).map(\.description).joined(separator: ", ")
       try require(
         elsewhere.isEmpty,
-        "\(topologyPath): \(elsewhere): the address belongs to another host; pass --over ssh to run each node "
-          + "on its host, or remove the addresses to run all nodes here")
+        "\(topologyPath): \(elsewhere): the address belongs to another host; pass --site to run only your site's "
+          + "nodes, or --over ssh if all hosts are yours")
       // Each node reads its own key. Reading all keys first reports errors early.
       _ = try options.hosts.readKeys(of: topology, at: topologyPath, in: keys)
     }

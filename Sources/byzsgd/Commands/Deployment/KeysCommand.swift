@@ -3,6 +3,7 @@ import ByzCommandLine
 import ByzKeys
 import ByzLaunch
 import ByzProtocol
+import ByzRecord
 import ByzSystem
 import ByzTopology
 import Foundation
@@ -102,6 +103,12 @@ struct KeysCommand: Command {
     let directory = directory(for: path)
     let assignment = try checkingUsage { try KeyAssignment(file: path, directory: directory, nodes: nodes) }
     try checkingUsage(assignment.write)
+    for key in assignment.newKeys { Authorship.record(key, in: path) }
+    if nodes == nil, assignment.topology?.code().isEmpty == false, !Authorship.hasWritten(path) {
+      note(
+        "note: with all keys, the program counts as your own, and runs WITHOUT a sandbox. If others have proposed it, "
+          + "begin again in a new directory, with --site")
+    }
     var lines = assignment.decisions.sorted { $0.key < $1.key }.compactMap { id, decision in
       let file = directory.file(of: "\(id)")
       return switch decision {

@@ -127,9 +127,10 @@ struct NodeCommand: Command {
   private func makePlan() throws -> Plan {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
-    let admission = try Admission(
+    var admission = try Admission(
       options.topology, code.sandbox, keys: keys,
       run: runDirectory.map { RunDirectory(path: RunDirectory.absolute($0)) })
+    admission.hasLauncher = launcher.launchedBy != nil
     let (read, consent) = try code.read(
       options.topology, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults)
     let node = try findNode(in: read)
@@ -205,6 +206,8 @@ struct NodeCommand: Command {
     let begun = runDirectory.flatMap { resume && !RunDirectory(path: $0).names(of: node).isEmpty ? $0 : nil }
     let continued = begun ?? parentDirectory(of: RunDirectory.absolute(options.topology))
     let admitted = try admission.admit(topology, for: [node], by: consent, continuing: continued, advice: advice)
+    // Other users of the host must not read what the node writes.
+    if admitted.terms != nil { umask(0o077) }
     if let terms = admitted.terms, !quiet { announce(terms, of: topology, for: [node]) }
     return admitted
   }
@@ -232,6 +235,7 @@ struct NodeCommand: Command {
       unlink(Terms.file(in: directory.nodeDirectory(of: node)))
       return
     }
+    chmod(directory.nodeDirectory(of: node), 0o700)
     try terms.save(in: directory.nodeDirectory(of: node))
     // A launcher has done so, and a pod has its own copy of the terms.
     guard launcher.launchedBy == nil, secretName == nil else { return }

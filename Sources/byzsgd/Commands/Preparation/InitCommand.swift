@@ -90,6 +90,7 @@ struct InitCommand: Command {
     template.name = name ?? named.flatMap { RunName.isGood($0) ? $0 : nil } ?? template.name
     let text = try checkingUsage { try template.yaml(file: output) }
     try write(text)
+    Authorship.record(fileAt: output)
     let topology = try TopologyDraft(yaml: text, file: output).topology
     if topology.protocolKind == .paper {
       note("warning: so many Byzantine servers need protocol: paper, in which each can do far more harm")

@@ -74,6 +74,7 @@ struct ExportCommand: Command {
     try require(model.step > 0, "\(run.run) has only the untrained model of step 0; see its logs, and resume the run")
     var export = ModelExport(model: model)
     export.program = try program.map { try ($0, choice.admission(for: model, sandbox)) }
+    export.program?.admission.isForExport = true
     if local {
       let nodes = model.trustedNodes ?? model.topology.quorums.nodeIDs
       let workers = nodes.filter { $0.role == .worker }

@@ -60,6 +60,7 @@ struct ReportCommand: Command {
     try require(port == nil, "--port is only for --page")
     let report = try checkingUsage(read)
     for problem in report.runs.flatMap(\.problems) { note(problem.sanitized(atMost: 4_000)) }
+    if report.isPrivate { umask(0o077) }
     let written = try checkingUsage { try write(report) }
     return try finish(printing: written.map { "\($0)\n" }.joined())
   }

@@ -40,7 +40,8 @@ struct SimulateCommand: Command {
     let path = self.topology
     try require(!trace || !terminal.json, "--trace cannot be combined with --json")
     let topology = try code.prepare(
-      path, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults)
+      path, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults,
+      hasLauncher: launcher.launchedBy != nil)
     try requireSimulable(topology.training.steps, of: "\(path): training.steps")
     let directory = try destination.directory(for: topology)
     let display = terminal.display(for: topology, isQuiet: trace)

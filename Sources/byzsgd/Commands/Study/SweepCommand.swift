@@ -101,7 +101,7 @@ struct SweepCommand: Command {
       for topology in topologies where !processes {
         try requireSimulable(topology.training.steps, of: "\(path): training.steps")
       }
-      try requireFiles(of: topologies, from: path, code.sandbox)
+      try requireFiles(of: topologies, from: path, topologyPath: grid.topologyPath, code.sandbox)
       if restrictions.isEmpty { return (grid, combinations, []) }
       // Errors in combinations that were not selected do not matter now.
       let whole = try? Grid(file: path, overriding: assignments)
@@ -114,10 +114,13 @@ struct SweepCommand: Command {
 
 /// - Throws: `UsageFailure` unless the data and the code of all `topologies` exist. `path` is the file that they are
 ///   from. Also confines a proposed program, and announces the arguments of programs.
-func requireFiles(of topologies: [Topology], from path: String, _ sandbox: SandboxOptions) throws {
+func requireFiles(
+  of topologies: [Topology], from path: String, topologyPath: String? = nil, _ sandbox: SandboxOptions
+) throws {
   var seen: Set<[CodeFile]> = []
-  for topology in topologies where seen.insert(topology.code()).inserted {
-    try Admission(path, sandbox).confine(topology, for: topology.quorums.nodeIDs)
+  // An axis may name hosts for only some of the runs.
+  for topology in topologies.filter(\.namesOtherHosts) + topologies where seen.insert(topology.code()).inserted {
+    try Admission(topologyPath ?? path, sandbox).confine(topology, for: topology.quorums.nodeIDs)
   }
   announceArguments(of: topologies, at: \.quorums.nodeIDs)
   let missing = Set(

@@ -1,0 +1,83 @@
+"""Runs a sandbox, and then leaves only plain files and directories where its program could write.
+
+    python warden.py ORDER COMMAND...
+
+ORDER is `Sandbox.WardenOrder` of Swift, as JSON. This script runs outside of the sandbox, and outlives a node that is
+killed. A link in the working directory could make the site send its key in place of a model. So that directory has
+another name until it is swept, and keeps that name if the host fails first.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import fcntl
+import json
+import os
+import select
+import signal
+import subprocess
+import sys
+import threading
+
+PR_SET_CHILD_SUBREAPER = 36
+# chmod comes first, since find cannot enter a closed directory. $0 matches the links that workspace.py has made.
+SWEEP = r"""
+chmod -R u+rwX,a-s,go-w "$@"
+find "$@" ! -type f,d -delete ! -lname "$0" -printf 'warning: removed %p, a link or special file of the program\n' >&2
+"""
+
+
+def run(sandbox: list[str], command: list[str]) -> int:
+    """Runs a command until it or its node ends. Returns its status as a shell does, once all its processes are gone."""
+    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+    reading, writing = os.pipe()
+    process = subprocess.Popen([sandbox[0], "--info-fd", str(writing), *sandbox[1:], *command], pass_fds=[writing])
+    os.close(writing)
+    with open(reading) as file:
+        first_process = json.loads(file.read() or "{}").get("child-pid")
+    threading.Thread(target=kill_after_node, args=[process], daemon=True).start()
+    status = process.wait()
+    # The first process of the sandbox is now a child of this one. The kernel ends all others before it.
+    with contextlib.suppress(ChildProcessError):
+        if first_process and os.waitpid(first_process, os.WNOHANG) == (0, 0):
+            os.kill(first_process, signal.SIGKILL)
+            os.waitpid(first_process, 0)
+    return status if status >= 0 else 128 - status
+
+
+def kill_after_node(process: subprocess.Popen[bytes]) -> None:
+    poll = select.poll()
+    poll.register(sys.stdin, select.POLLRDHUP)
+    poll.poll()
+    process.kill()
+
+
+def withdraw(output: str, unchecked: str) -> None:
+    # The warden of the previous process may still be sweeping. Some file systems have no locks.
+    with contextlib.suppress(OSError):
+        fcntl.flock(os.open(os.path.dirname(output), os.O_RDONLY), fcntl.LOCK_EX)
+    if not os.path.lexists(unchecked):
+        os.rename(output, unchecked)
+    elif os.path.islink(unchecked) or os.path.exists(output) and os.listdir(output):
+        sys.exit(f"{unchecked} is in the way of {output}: delete it")
+
+
+def main() -> int:
+    order = json.loads(sys.argv[1])
+    # A service manager signals all processes of its service.
+    signal.signal(signal.SIGTERM, lambda *_: None)
+    if "output" in order:
+        withdraw(order["output"], order["unchecked"])
+    status = run(order["sandbox"], sys.argv[2:])
+    # In a new sandbox, no link can lead the sweep to other files.
+    sweep = [*order["sandbox"], "/bin/sh", "-c", SWEEP, order["data_links"], *order["writable"]]
+    if order["writable"] and subprocess.call(sweep) != 0:
+        sys.exit("cannot check the files that the program has written: do not use them")
+    if "output" in order:
+        os.rename(order["unchecked"], order["output"])
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())
