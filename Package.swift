@@ -89,13 +89,14 @@ let package = Package(
       name: "ByzRecord",
       dependencies: [
         "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzPOSIX",
-        "ByzProtocol", "ByzPython", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload", "CZlib", logging,
+        "ByzProtocol", "ByzPython", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWorkload", "CZlib",
+        logging,
       ], resources: [.embedInCode("../Python/byzsgd/VERSION")]),
     .target(
       name: "ByzReport",
       dependencies: [
         "ByzAggregation", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzWeb", "ByzWorkload",
+        "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload",
       ]),
     .target(
       name: "ByzNode",

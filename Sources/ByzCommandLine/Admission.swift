@@ -81,7 +81,7 @@ package struct Admission {
     let keys = presumedKeys
     try require(site != nil || !keys.isOfSite, "\(keys.path) has the keys of one site; name it with --site")
     let advice = "Then create the Secret again, since it has the terms"
-    let terms = try site == nil ? nil : terms(of: topology, for: nodes, by: consent, continuing: nil, advice: advice)
+    let terms = try site == nil ? nil : terms(of: topology, for: nodes, by: consent, advice: advice)
     if terms != nil { try checkOwnKeys(in: topology) }
     try require(
       topology.code().isEmpty || !(choice.sandbox ?? (site != nil || isReceived(topology))),
@@ -100,8 +100,10 @@ package struct Admission {
     }
   }
 
-  private func terms(
-    of topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String?, advice: String?
+  /// The checked terms; nil if the keys are those of one person. The parameters are those of `admit`.
+  package func terms(
+    of topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String? = nil,
+    advice: String? = nil
   ) throws -> Terms? {
     // With `security: none`, nodes need no keys, but those of a site still demand their terms.
     let keys = try topology.security == .curve ? keys() : presumedKeys
@@ -113,7 +115,7 @@ package struct Admission {
     }
     return try checkingUsage {
       let terms = try Terms(of: consent.permit(topology, from: path), at: path, completedBy: Terms(savedIn: keys.path))
-      let site = nodes.first.flatMap { topology.nodes[$0]?.resolvedSite } ?? ""
+      let site = site ?? topology.hostNames(of: nodes).first ?? ""
       try terms.admit(to: site, by: keys, continuing: continued, advice: advice)
       return terms
     }
@@ -200,6 +202,10 @@ package struct Admission {
     if wantsSandbox {
       var mounts = try Self.ledgerMounts(for: nodes, in: topology)
       for input in inputs + inputs.map(realPath) where !input.isWithin(directory) { mounts[input] = .readable }
+      // A stored grant may cover the data of the site's other nodes.
+      if !nodes.contains(where: topology.hasData) {
+        for path in topology.programData(of: topology.quorums.nodeIDs).filter(isDirectory) { mounts.hide(path) }
+      }
       mounts[directory] = .replaced(by: program.copy)
       sandbox = try checkingUsage {
         try Sandbox(

@@ -1,4 +1,5 @@
 import ByzKeys
+import ByzProtocol
 import ByzRecord
 import ByzSystem
 import ByzText
@@ -42,6 +43,12 @@ extension KeyDirectory {
     OwnRun.remove(for: run.path)
     // This removes no directory.
     unlink(beside(topology: run.topology).path)
+  }
+
+  /// Whether a process signs with the key of `node`, in any run.
+  package func isInUse(by node: NodeID) -> Bool {
+    let records = KeyDirectory(path: signingRecords(of: "\(node)"))
+    return records.entries.contains { FileLock(path: "\(records.path)/\($0)").isHeld }
   }
 
   var entries: [String] { (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] }

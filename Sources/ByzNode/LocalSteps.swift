@@ -100,4 +100,6 @@ struct LocalSteps: GradientSource {
   }
 
   func finish(with parameters: Vector) throws -> Evaluation? { try source.finish(with: parameters) }
+
+  func awaitEnd(unless isCancelled: () -> Bool) throws { try source.awaitEnd(unless: isCancelled) }
 }

@@ -42,10 +42,12 @@ extension Node {
       try pass(.reconnected(peer))
     case .differingTopology(let peer, let theirs):
       let name = peer?.description ?? "a node that is not in this topology"
-      logger.error(
-        "\(name) runs another topology: digest \(theirs.hexadecimal) there, \(topology.digestText) here")
+      let own = directory.terms(of: id, in: topology)?.hash ?? topology.digest
+      logger.error("\(name) runs another topology or other terms: \(theirs.hexadecimal) there, \(own.hexadecimal) here")
     case .differingVersion(let name, let theirs):
-      logger.error("\(name) \(WireFormat.mismatch(with: theirs)): byzsgd --version must print the same on all hosts")
+      logger.error("\(name) \(LinkCondition(.otherVersion, WireFormat.mismatch(with: theirs)).text)")
+    case .view(let view):
+      directory.write(view, of: id)
     case .rejected(let key, let owner, let address):
       let reason = owner.map { "\($0) does not connect to \(id)" } ?? "no node of this topology has it"
       logger.warning("rejected a connection from \(address) with the key \(key): \(reason)")

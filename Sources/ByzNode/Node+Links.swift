@@ -26,8 +26,8 @@ extension Topology {
   }
 
   /// The message format of the run, for `node`.
-  package func codec(of node: NodeID) -> Codec {
-    Codec(node: node, digest: digest, configuration: protocolConfiguration)
+  package func codec(of node: NodeID, terms: [UInt8]? = nil) -> Codec {
+    Codec(node: node, digest: digest, terms: terms, configuration: protocolConfiguration)
   }
 
   /// The servers' endpoints; empty if the topology has no addresses.
@@ -82,30 +82,33 @@ extension Node {
   /// - Parameters:
   ///   - secretKey: the node's secret key; nil where links are not protected.
   ///   - store: that of the process with the sockets; nil if vectors are ordinary memory.
-  ///   - log: the file to which the process with the sockets appends its errors.
+  ///   - directory: has the terms of a site's node, and the log for the errors of the process with the sockets.
   static func openLinks(
-    of node: NodeID, in topology: Topology, _ secretKey: SecretKey?, store: VectorStore.Settings?, log: String
+    of node: NodeID, in topology: Topology, _ secretKey: SecretKey?, store: VectorStore.Settings?,
+    directory: RunDirectory
   ) throws -> any Links {
-    guard topology.hasLinkProcess(node) else { return try Transport(of: node, in: topology, secretKey) }
+    let terms = directory.terms(of: node, in: topology)?.hash
+    guard topology.hasLinkProcess(node) else { return try Transport(of: node, in: topology, secretKey, terms: terms) }
     return try RemoteLinks(
-      topology.codec(of: node),
-      start: { try LinkChild(of: node, on: $0, log: log) },
+      topology.codec(of: node, terms: terms),
+      start: { try LinkChild(of: node, on: $0, log: directory.log(of: node)) },
       setUp: { isAgain in
-        Array(
-          try JSONEncoder().encode(
-            LinkSetUp(node: node, topology: topology.yaml, secretKey: secretKey?.text, isAgain: isAgain, store: store)))
+        let setUp = LinkSetUp(
+          node: node, topology: topology.yaml, secretKey: secretKey?.text, terms: terms, isAgain: isAgain, store: store)
+        return Array(try JSONEncoder().encode(setUp))
       })
   }
 }
 
 extension Transport {
-  fileprivate convenience init(
-    of node: NodeID, in topology: Topology, _ secretKey: SecretKey?, host: HostedLinks? = nil
+  package convenience init(
+    of node: NodeID, in topology: Topology, _ secretKey: SecretKey?, terms: [UInt8]?, host: HostedLinks? = nil,
+    isTest: Bool = false
   ) throws {
     let keys = secretKey.map { LinkKeys(secretKey: $0, publicKeys: topology.publicKeys) }
     try self.init(
-      topology.codec(of: node), endpoints: topology.endpoints(for: node), keys: keys, bus: topology.bus(of: node),
-      isHonest: topology.faults[node] == nil, host: host)
+      topology.codec(of: node, terms: terms), endpoints: topology.endpoints(for: node), keys: keys,
+      bus: topology.bus(of: node), isHonest: topology.faults[node] == nil, host: host, isTest: isTest)
   }
 }
 
@@ -130,6 +133,7 @@ private struct LinkSetUp: Codable {
   let node: NodeID
   let topology: String
   let secretKey: String?
+  let terms: [UInt8]?
   let isAgain: Bool
   let store: VectorStore.Settings?
 }
@@ -164,7 +168,7 @@ public func hostLinks() {
     let topology = try Topology(yaml: setUp.topology, file: "the topology of \(setUp.node)")
     VectorStore.current = setUp.store.map(VectorPlacement.makeStore)
     return try Transport(
-      of: setUp.node, in: topology, setUp.secretKey.flatMap { SecretKey($0) },
+      of: setUp.node, in: topology, setUp.secretKey.flatMap { SecretKey($0) }, terms: setUp.terms,
       host: HostedLinks(isRestart: setUp.isAgain))
   }
   // Exits without waiting for libzmq, so that peers see immediately that the links are closed.

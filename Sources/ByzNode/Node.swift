@@ -98,7 +98,7 @@ public final class Node {
     try Self.checkSocketPaths(of: id, in: topology)
     let stores = VectorPlacement(topology).storeSettings(of: id, in: directory).map { topology.divide($0, of: id) }
     if let stores { VectorStore.current = VectorPlacement.makeStore(stores.own) }
-    links = try Self.openLinks(of: id, in: topology, secretKey, store: stores?.links, log: directory.log(of: id))
+    links = try Self.openLinks(of: id, in: topology, secretKey, store: stores?.links, directory: directory)
     let mailbox = Mailbox(waking: links.waker)
     self.mailbox = mailbox
     let health = Health(checkpointBytes: topology.footprint(of: id.role).checkpoint)
@@ -232,8 +232,9 @@ public final class Node {
         of: id, in: topology, keepingIn: programState, privateStart: privateStart, output: output, best: best,
         mailbox: mailbox, failed: failed)
     case .server:
-      evaluations = Evaluations(
-        in: topology, node: id, directory: directory, logger: logger, mailbox: mailbox)
+      if topology.hasData(id) {
+        evaluations = Evaluations(in: topology, node: id, directory: directory, logger: logger, mailbox: mailbox)
+      }
       record.noteReadiness()
       watchdog.noteReadiness()
     }

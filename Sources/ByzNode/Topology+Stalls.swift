@@ -62,7 +62,7 @@ extension Topology {
       + "needs \(group.quorum) of \(group.count) \(needed.rawValue)s"
       + (node.role == .worker && step == training.steps ? " for the final model" : "")
     let peers = quorums.nodeIDs.count { $0 != node && ($0.role == .server || node.role == .server) }
-    let names = silent.map { "\($0.peer) (\($0.reason))" }.joined(separator: ", ")
+    let names = silent.map { "\($0.peer) \($0.condition.text)" }.joined(separator: "; ")
     if silent.isEmpty { return "\(stall); no peer is silent" }
     if mayAwaitPrograms {
       return "\(stall); nodes may still be loading their programs, which can take minutes; silent: \(names)"

@@ -94,10 +94,15 @@ final class Watchdog {
     let seen = ActivityWatch.Observation(
       time: now, stepSeconds: stall.usualStep.map { $0 / .seconds(1) }, workingSince: workSeconds.map { now - $0 },
       isFinishing: isFinishing, writeFailure: writeFailure())
+    var silent: [LinkReport.SilentPeer] = []
     let (heartbeat, events) = try activity.check(seen) { [links] seconds in
-      try links.report(silentFor: .seconds(seconds)).silentPeers.map(\.peer)
+      silent = try links.report(silentFor: .seconds(seconds)).silentPeers
+      return silent.map(\.peer)
     }
-    for event in events { record(event) }
+    for var event in events {
+      if event.event == .silence { event.link = silent.first { [$0.peer] == event.peers }?.condition.state }
+      record(event)
+    }
     directory.write(heartbeat, of: id)
     let lost = events.filter { $0.event == .silence }.flatMap { $0.peers ?? [] }
     if !lost.isEmpty { log.throttled(.warning, topology.silenceMessage(about: lost, among: activity.silent)) }

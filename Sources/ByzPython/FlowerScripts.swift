@@ -98,6 +98,7 @@ extension ProgramSource {
     return "this is a Flower app of scripts. Name its directory and its scripts, each followed by any arguments, in "
       + "which {index} is the worker's number.\n  in a topology: model: "
       + "{\(Self.flowerApp(directory: directory, scripts: scripts).yaml.joined(separator: ", "))}\n"
-      + "  to try it, with --sandbox if others have written it: byzsgd try \(directory.shellQuoted) \(options.joined(separator: " "))"
+      + "  to try it, with --sandbox if others have written it: "
+      + "byzsgd try \(directory.shellQuoted) \(options.joined(separator: " "))"
   }
 }

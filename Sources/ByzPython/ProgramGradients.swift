@@ -48,10 +48,7 @@ final class ProgramGradients: DescendingSource {
     return try worker.finish(with: parameters, of: worker.run.steps)
   }
 
-  /// The files of a sandboxed program appear only when it has ended.
-  func awaitEnd(unless isCancelled: () -> Bool) {
-    if Confinement.current?.sandbox != nil, worker.model.program.hasOutput { worker.model.release() }
-  }
+  func awaitEnd(unless isCancelled: () -> Bool) { worker.model.program.publishOutput() }
 
   var finalWarnings: [String] { worker.finalWarnings }
 

@@ -47,7 +47,7 @@ package struct ProgramOptions: Hashable, Sendable {
 
 /// Where a Flower app or a sealed program runs. `workspace.py` makes its working directory.
 package struct Workspace: Encodable, Hashable, Sendable {
-  /// The absolute path of the directory whose entries appear there; nil if this host has no data.
+  /// The absolute path of the directory whose entries appear there; nil if this node has no data.
   let data: String?
   /// The largest size of the program's copy.
   let maxMegabytes: Int
@@ -63,10 +63,10 @@ package struct Workspace: Encodable, Hashable, Sendable {
   /// The number of threads for an app's libraries, which read that when they are loaded.
   var threads = 1
 
-  package init(data: String, maxMegabytes: Int, app: FlowerContext?) {
+  package init(data: String?, maxMegabytes: Int, app: FlowerContext?) {
     // A process that belongs to no node gets the data of any node here.
-    let readable = Confinement.current?.data ?? [data]
-    self.data = readable.contains(data) ? data : readable.first
+    let readable = Confinement.current?.data
+    self.data = data.flatMap { readable?.contains($0) == false ? readable?.first : $0 }
     self.maxMegabytes = maxMegabytes
     self.app = app
   }

@@ -60,9 +60,6 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   /// Whether the program may have validation data; true if it has not been started.
   var mayValidate: Bool { lock.withLock { running?.process.validates ?? true } }
 
-  /// Whether it has a working directory that lasts.
-  var hasOutput: Bool { lock.withLock { placed.workspace?.output != nil } }
-
   /// Whether the process runs.
   var isRunning: Bool { lock.withLock { running?.process.isRunning ?? false } }
 
@@ -73,6 +70,15 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   func stop() {
     lock.withLock {
       SlotFile.shared.withLock { if $0 === running?.memory { $0 = nil } }
+      running = nil
+    }
+  }
+
+  /// Ends a sandboxed program with a lasting working directory, which appears only then. It may still be writing there.
+  func publishOutput() {
+    lock.withLock {
+      guard let process = running?.process, process.isSandboxed, placed.workspace?.output != nil else { return }
+      let _: PythonAcknowledgement? = try? process.ask(["task": "end"], within: ChildProcess.saveTimeout)
       running = nil
     }
   }

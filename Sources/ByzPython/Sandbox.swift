@@ -10,8 +10,8 @@ package struct Sandbox: Sendable {
   package enum Mount: Equatable, Sendable {
     case readable
     case writable
-    /// A working directory, which has `uncheckedSuffix` on the host while the program runs.
-    case output
+    /// Another directory, writable.
+    case diverted(to: String)
     /// Another directory, read-only.
     case replaced(by: String)
     /// An empty, read-only directory.
@@ -28,7 +28,6 @@ package struct Sandbox: Sendable {
   private let variables: [String]
   private let hasNetwork: Bool
 
-  package static let uncheckedSuffix = ".unchecked"
   private static let system = ["/usr", "/sys", "/opt/rocm"]
   /// These are links into /usr on most systems.
   private static let systemLinks = ["/bin", "/sbin", "/lib", "/lib64"]
@@ -50,6 +49,11 @@ package struct Sandbox: Sendable {
   ///   - variables: the names of further environment variables to pass on.
   /// - Throws: if this host cannot make a sandbox.
   package init(mounting own: [String: Mount], hiding secrets: [String], variables: [String], hasNetwork: Bool) throws {
+    for name in variables where name.lowercased().hasSuffix("_proxy") {
+      guard ProcessInfo.processInfo.environment[name]?.contains("@") == true else { continue }
+      throw Failure(
+        description: "the variable \(name) has the login for your proxy, which no program gets; do not grant it")
+    }
     let python = try PythonInstallation(withPythonPath: variables.contains("PYTHONPATH"))
     interpreter = python.executable
     self.variables = Self.usualVariables + variables
@@ -82,7 +86,7 @@ package struct Sandbox: Sendable {
   }
 
   private struct WardenOrder: Encodable {
-    let sandbox, writable: [String]
+    let writable: [String]
     let output, unchecked: String?
     /// A pattern for the targets of links that are removed without a warning.
     let dataLinks: String
@@ -93,17 +97,15 @@ package struct Sandbox: Sendable {
   /// - Parameter data: the site's data directories. They are empty for a process without data, such as that of a rule.
   func python(in workspace: Workspace?, data: [String]) throws -> [String] {
     var all = mounts
-    for path in data + data.map(realPath) where workspace?.data == nil {
-      all = all.filter { !$0.key.isBeneath(path) }
-      all[path] = .hidden
-    }
-    for path in workspace?.writable ?? [] { all[path] = path == workspace?.output ? .output : .writable }
+    for path in data where workspace?.data == nil { all.hide(path) }
+    for path in workspace?.writable ?? [] { all[path] = .writable }
+    let unchecked = workspace?.output.map { "\($0).unchecked" }
+    if let output = workspace?.output, let unchecked { all[output] = .diverted(to: unchecked) }
     let order = WardenOrder(
-      sandbox: command(mounting: all), writable: all.filter { [.writable, .output].contains($0.value) }.map(\.key),
-      output: workspace?.output, unchecked: workspace?.output.map { $0 + Self.uncheckedSuffix },
-      dataLinks: workspace?.data.map { realPath($0) + "/*" } ?? "")
-    let warden = try PythonProcess.package() + "/_node/warden.py"
-    return [interpreter, "-I", "-S", warden, String(decoding: try JSON.text(of: order), as: UTF8.self), interpreter]
+      writable: all.filter { $1 == .writable }.map(\.key) + [unchecked].compactMap(\.self), output: workspace?.output,
+      unchecked: unchecked, dataLinks: workspace?.data.map { realPath($0) + "/*" } ?? "")
+    let warden = [interpreter, "-I", "-S", try PythonProcess.package() + "/_node/warden.py", try JSON.line(of: order)]
+    return warden + command(mounting: all) + [interpreter]
   }
 
   /// What precedes a command that is to run in the sandbox.
@@ -125,7 +127,7 @@ package struct Sandbox: Sendable {
         command += ["--symlink", realPath(path), path]
       case .readable: command += ["--ro-bind", path, path]
       case .writable: command += ["--bind", path, path]
-      case .output: command += ["--bind", path + Self.uncheckedSuffix, path]
+      case .diverted(let source): command += ["--bind", source, path]
       case .replaced(let source): command += ["--ro-bind", source, path]
       case .temporary: command += ["--tmpfs", path]
       case .hidden:
@@ -134,5 +136,15 @@ package struct Sandbox: Sendable {
       }
     }
     return command + readOnly.flatMap { ["--remount-ro", $0] } + ["--chdir", "/", "--"]
+  }
+}
+
+extension [String: Sandbox.Mount] {
+  /// Makes a directory empty, whatever is mounted above it or in it.
+  package mutating func hide(_ directory: String) {
+    for path in [directory, realPath(directory)] {
+      self = filter { !$0.key.isBeneath(path) }
+      self[path] = .hidden
+    }
   }
 }

@@ -308,6 +308,7 @@ extension SimulatedRun {
   }
 
   private func measure(_ parameters: Vector, at server: NodeID) throws -> Evaluation {
+    guard topology.hasData(server) else { return Evaluation(loss: .nan) }
     let data = [topology.nodes[server]?.dataPath] + (topology.nodes[server]?.program.arguments ?? [])
     if let last = lastEvaluated[data], last.parameters == parameters { return last.result }
     let run = WorkloadRun(of: server, in: topology, sharing: common)

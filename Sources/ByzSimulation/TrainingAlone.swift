@@ -12,6 +12,8 @@ import ByzWorkload
 package struct TrainingAlone {
   private let federated: Topology
   private let workers: [NodeID]
+  /// Whether a step whose loss or gradient is not finite is an error. A run skips such steps.
+  package var isStrict = false
 
   /// - Parameter workers: at least one worker of `topology`.
   package init(_ topology: Topology, workers: [NodeID]) {
@@ -46,6 +48,9 @@ package struct TrainingAlone {
       observer: { event in
         switch event.what {
         case .reported(.updated(let step, _, _, _, _)): try progress(step)
+        case .reported(.nonFinite(let step)) where isStrict:
+          throw Failure(
+            description: "the loss or the gradient of step \(step) is not finite; look for missing values in your data")
         case .failed(let reason): throw Failure(description: reason)
         case .ended(.diverged): throw Failure(description: "the model became infinite or NaN")
         default: break

@@ -29,7 +29,8 @@ extension Topology {
           scripts: model.source.scripts, workers: quorums.workers.indexLimit, worker: $0.index,
           randomStream: $0 == node ? $0.index : 0, serverMomentum: momentum ?? 0)
       }
-      options.workspace = Workspace(data: data ?? model.dataPath, maxMegabytes: launch.maxMegabytes, app: app)
+      let path = node.map(hasData) == false ? nil : data ?? model.dataPath
+      options.workspace = Workspace(data: path, maxMegabytes: launch.maxMegabytes, app: app)
     }
     return options
   }

@@ -6,15 +6,27 @@ import ByzText
 import ByzWorkload
 
 extension Topology {
-  /// The nodes of `site`; all if it is nil.
+  /// The nodes of `site`, or of only one of its hosts if it has the form `SITE/HOST`; all if it is nil.
   ///
   /// - Throws: if it has none.
   package func nodes(ofSite site: String?) throws(Failure) -> [NodeID] {
-    let own = quorums.nodeIDs.filter { site == nil || nodes[$0]?.resolvedSite == site }
+    let own = quorums.nodeIDs.filter { site == nil || nodes[$0]?.resolvedSite == site || hostName(of: $0) == site }
     guard own.isEmpty else { return own }
-    let known = sites.map { $0.name.shown() }.joined(separator: ", ")
-    throw Failure(
-      description: "--site \(site?.shown() ?? ""): no node has this site or host; there are: \(known)")
+    let known = hostNames(of: quorums.nodeIDs).map { $0.shown() }.joined(separator: ", ")
+    throw Failure(description: "--site \(site?.shown() ?? ""): no node has this site or host; there are: \(known)")
+  }
+
+  /// The values of `--site` for the hosts of `some` nodes: `SITE`, or `SITE/HOST` if that site names several hosts.
+  package func hostNames(of some: [NodeID]) -> [String] {
+    sites.flatMap { site in
+      let hasSeveral = Set(site.nodes.map { nodes[$0]?.host }).count > 1
+      return Set(site.nodes.filter(some.contains).map { hasSeveral ? hostName(of: $0) : site.name }).sorted()
+    }
+  }
+
+  private func hostName(of node: NodeID) -> String {
+    let site = nodes[node]?.resolvedSite ?? ""
+    return "\(site)/\(nodes[node]?.resolvedHost ?? site)"
   }
 
   /// Whether any node has a site, a host, or an address that other hosts can reach.
@@ -30,16 +42,18 @@ extension Topology {
   /// The data directory of the nodes that have none of their own; nil for a model without data.
   package var commonDataPath: String? { model.python?.dataPath ?? (model as? NeuralNetwork)?.dataPath }
 
+  package func hasData(_ node: NodeID) -> Bool { nodes[node]?.hasNoData != true }
+
   /// The data directories in which the user's program reads for `own` nodes; none for a built-in model.
   package func programData(of own: [NodeID]) -> [String] {
-    model.python.map { model in Set(own.map { nodes[$0]?.dataPath ?? model.dataPath }).sorted() } ?? []
+    model.python.map { model in Set(own.filter(hasData).map { nodes[$0]?.dataPath ?? model.dataPath }).sorted() } ?? []
   }
 
   /// The fields of `own` nodes that no compared value covers. A proposer can set them in one site's copy alone.
   package func ownChoices(of own: [NodeID]) -> String {
     let lines = own.map { id in
       let node = nodes[id] ?? NodePlacement()
-      var fields = ["data \(node.dataPath ?? commonDataPath ?? "none")"]
+      var fields = ["data \((node.hasNoData ? nil : node.dataPath ?? commonDataPath) ?? NodePlacement.noData)"]
       if id.role == .server { fields.append("bind \(node.bind ?? node.address ?? "none")") }
       fields.append("proxy \(node.proxy ?? "none")")
       if let count = programOptions(of: id).processes { fields.append("processes \(count)") }

@@ -104,12 +104,15 @@ public struct NodePlacement: Hashable, Sendable {
   public var address: String?
   /// The address at which it listens, if it is another one.
   public var bind: String?
-  /// The proxy through which it connects to servers on other hosts: `socks5://host:port`.
+  /// The proxy through which it connects to servers on other hosts: `http://host:port` or `socks5://host:port`.
   public var proxy: String?
   /// Authenticates the node if links are protected.
   public var publicKey: PublicKey?
   /// The absolute path of its own data directory.
   public var dataPath: String?
+  /// Whether it is a server without test data: its field `data` is `noData`.
+  package var hasNoData = false
+  static let noData = "none"
   /// The address at which a Byzantine server forwards what it receives to accomplices.
   public var bus: String?
   /// The organisation that runs it, if that has another name than the host.
@@ -144,6 +147,7 @@ public struct NodePlacement: Hashable, Sendable {
   package var portable: NodePlacement {
     var placement = NodePlacement(dataPath: dataPath, site: site, workShare: workShare)
     placement.program = program
+    placement.hasNoData = hasNoData
     return placement
   }
 }

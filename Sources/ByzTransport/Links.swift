@@ -57,6 +57,8 @@ public enum LinkStatus: Codable, Sendable {
   /// A connection was rejected because of its key, which belongs to a node that does not connect to this one, or to no
   /// node (nil). Reported once for each key and address, up to a limit.
   case rejected(LinkKey, of: NodeID?, address: String)
+  /// What a site's node knows about the links has changed. Reported at most once a second.
+  case view(LinkView)
   /// The process with the sockets was replaced.
   case restarted(reason: String)
   /// That process could not make a file for a vector.
@@ -67,8 +69,7 @@ public enum LinkStatus: Codable, Sendable {
 public struct LinkReport: Codable, Sendable {
   public struct SilentPeer: Codable, Sendable {
     public let peer: NodeID
-    /// Why no messages arrive, if known.
-    public let reason: String
+    public let condition: LinkCondition
   }
 
   public var counters = TrafficCounters()

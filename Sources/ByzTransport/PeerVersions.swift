@@ -2,7 +2,6 @@ import ByzProtocol
 
 /// The peers that use another version of the wire format. Its size is bounded, whatever peers claim.
 struct PeerVersions {
-  private var current: [NodeID: UInt16] = [:]
   private var reportedPeers: Set<NodeID> = []
   private var reportedAddresses: Set<String> = []
 
@@ -12,19 +11,10 @@ struct PeerVersions {
   ///
   /// - Parameter peer: the owner of the link; nil if it is not known. The sender in such a message cannot be read.
   /// - Returns: the sender's name for the log; nil if it was reported before, or too many addresses were.
-  mutating func note(_ version: UInt16, of peer: NodeID?, at address: String?) -> String? {
-    if let peer {
-      current[peer] = version
-      return reportedPeers.insert(peer).inserted ? "\(peer)" : nil
-    }
+  mutating func newName(of peer: NodeID?, at address: String?) -> String? {
+    if let peer { return reportedPeers.insert(peer).inserted ? "\(peer)" : nil }
     let address = address.map(TrafficCounters.withoutMapping) ?? "an unknown address"
     guard reportedAddresses.count < Self.maxAddresses, reportedAddresses.insert(address).inserted else { return nil }
     return "a node at \(address)"
   }
-
-  /// Call this for a valid message of `peer`.
-  mutating func forget(_ peer: NodeID) { current[peer] = nil }
-
-  /// Both versions; nil unless `peer` has sent another one since its last valid message.
-  func problem(of peer: NodeID) -> String? { current[peer].map(WireFormat.mismatch) }
 }

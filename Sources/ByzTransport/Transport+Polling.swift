@@ -14,7 +14,9 @@ extension Transport {
     try waitForSockets(atMost: min(milliseconds ?? .max, Connections.checkMilliseconds), or: other)
     let now = ContinuousClock.now
     for link in dialed where link.dialer.monitor.socket.isReady {
-      guard try link.updateStatus(at: now) else { continue }
+      let hasReconnected = try link.updateStatus(at: now)
+      try sendClaims(over: link)
+      guard hasReconnected else { continue }
       session.reconnect(link.peer)
       try handle(.status(.reconnected(link.peer)))
     }
@@ -31,6 +33,7 @@ extension Transport {
     for (peer, address, violation) in cut { counters.countRejectedConnection(peer, at: address, violation.rawValue) }
     for link in dialed { try link.check(at: now) }
     try bus.check(at: now)
+    try exchangeClaims(at: now, handle)
     if let listener, let time = nextHeartbeat, now >= time { try beat(listener, at: now) }
   }
 

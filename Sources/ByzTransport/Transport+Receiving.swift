@@ -68,16 +68,18 @@ extension Transport {
         guard let peer = try deliver(nil, claimed: claimed, over: connection, handle) else { return nil }
         try updateQueue(to: peer, over: connection) { $0.receiveCredit(upTo: sequence) }
         return peer
+      case .claims(let states, let isTest, let claimed):
+        return try receive(states, isTest: isTest, of: claimed, over: connection)
       case .foreign(let claimed, let theirs):
         countDropped(from: peer, "topology")
         let refusal = try OutgoingMessage(header: codec.refusalHeader, payload: SharedBytes(theirs))
         _ = try connection.socket.send(refusal, route: connection.route)
-        try reportTopology(of: peer ?? claimed, theirs: theirs, handle)
+        try reportTopology(of: peer, claimed: claimed, theirs: theirs, handle)
       case .refusal(let claimed, let theirs, let seen):
         countDropped(from: peer, "refusal")
         // A refusal counts only if the peer has another topology, and answers a message with this one.
         if theirs != codec.digest && seen == codec.digest {
-          try reportTopology(of: peer ?? claimed, theirs: theirs, handle)
+          try reportTopology(of: peer, claimed: claimed, theirs: theirs, handle)
         }
       }
     } catch let error as WireError {
@@ -101,7 +103,7 @@ extension Transport {
       countDropped(from: connection.owner, "impostor")
       return nil
     }
-    versions.forget(peer)
+    mismatches[peer] = nil
     // A heartbeat shows only that the server's links run.
     if message == nil && connection.route == nil { return peer }
     if message != nil, receiving.note(peer, overDialedLink: connection.route == nil) {
@@ -143,11 +145,16 @@ extension Transport {
     if let route = connection.route {
       _ = try connection.socket.send(OutgoingMessage(header: codec.hello), route: route)
     }
-    guard let name = versions.note(theirs, of: connection.owner, at: frame.property("Peer-Address")) else { return }
+    if let peer = connection.owner {
+      mismatches[peer] = LinkCondition(.otherVersion, WireFormat.mismatch(with: theirs))
+    }
+    guard let name = versions.newName(of: connection.owner, at: frame.property("Peer-Address")) else { return }
     try handle(.status(.differingVersion(name: name, theirs: theirs)))
   }
 
-  private func reportTopology(of peer: NodeID?, theirs: [UInt8], _ handle: LinkHandler) throws {
+  private func reportTopology(of owner: NodeID?, claimed: NodeID?, theirs: [UInt8], _ handle: LinkHandler) throws {
+    if let owner { mismatches[owner] = LinkCondition(.otherTerms) }
+    let peer = owner ?? claimed
     if reportedTopologies.insert(peer).inserted { try handle(.status(.differingTopology(of: peer, theirs: theirs))) }
   }
 }

@@ -7,7 +7,8 @@ import Glibc
 ///
 /// Servers listen. Workers connect to all servers, and each server to those with lower numbers. Over TCP, a server also
 /// connects to those with higher numbers that do not connect to it, so two servers have a link if either can reach the
-/// other. Lost links are reopened. Except for `waker`, only one thread may use this object.
+/// other. A site's server always does, which tests their ports. Lost links are reopened. Except for `waker`, only one
+/// thread may use this object.
 ///
 /// Memory is bounded for each peer, whatever it sends: libzmq queues a few messages in each direction, a `SendQueue`
 /// keeps the newest R vectors of each kind, an `Assembly` one unfinished vector, and `Connections` closes
@@ -37,6 +38,10 @@ public final class Transport: Links {
   var session: Session
   var reportedTopologies: Set<NodeID?> = []
   var versions = PeerVersions()
+  /// The peers whose last message had other terms or another version.
+  var mismatches: [NodeID: LinkCondition] = [:]
+  var exchange = ClaimExchange()
+  let isTest: Bool
   var reportedRejections: Set<String> = []
   var lastReceived: [NodeID: ContinuousClock.Instant] = [:]
   /// The last signed model that has arrived, whose hash is known.
@@ -53,12 +58,14 @@ public final class Transport: Links {
   ///   - adversaryBus: the node's part on the channel between Byzantine nodes.
   ///   - isHonest: whether the node has no fault. A faulty node may resend vectors that are in flight.
   ///   - host: settings of a process that only runs links (`LinkHost`); nil in the node's own process.
+  ///   - isTest: whether no node runs, and the links only exchange claims.
   /// - Throws: `LinkFailure`, which names the address that cannot be bound or connected to.
   public init(
     _ codec: Codec, endpoints: [NodeID: Endpoint], keys: LinkKeys? = nil, bus adversaryBus: AdversaryBus = .none,
-    isHonest: Bool = true, host: HostedLinks? = nil
+    isHonest: Bool = true, host: HostedLinks? = nil, isTest: Bool = false
   ) throws {
     self.codec = codec
+    self.isTest = isTest
     waker = try Waker()
     let context = try ZeroMQContext(linkCount: 2 * endpoints.count)
     let window = codec.usesPieces ? Pieces.window : 0
@@ -81,13 +88,14 @@ public final class Transport: Links {
     }
     dialed = try endpoints.filter { $0.key < codec.node || mutual[$0.key] != nil }.sorted { $0.key < $1.key }
       .map { peer, endpoint in
+        let hello = try isTest ? nil : OutgoingMessage(header: codec.hello)
         let link = try DialedLink(
-          to: peer, at: endpoint, isShared: isShared(endpoint), hello: OutgoingMessage(header: codec.hello),
-          in: context, keys: keys, limits: limits, isRestart: host?.isRestart == true, handlingTime: codec.handlingTime)
-        if peer < codec.node { try link.open() }
+          to: peer, at: endpoint, isShared: isShared(endpoint), hello: hello, in: context, keys: keys, limits: limits,
+          isRestart: host?.isRestart == true, handlingTime: codec.handlingTime)
+        if peer < codec.node || codec.hasTerms { try link.open() }
         return link
       }
-    let signer = codec.areVectorsSigned ? keys.map { KeySigner($0, run: codec.digest) } : nil
+    let signer = codec.areVectorsSigned ? keys.map { KeySigner($0, run: codec.topologyDigest) } : nil
     session = Session(of: codec.node, in: codec.configuration, signingBy: signer, isHonest: isHonest)
     accepted = AcceptedLinks(knowing: host?.isRestart == true ? Array(admitted) : [])
     // The queues have room for the momentums of two steps.
@@ -117,21 +125,16 @@ extension Transport {
 
   public func report(silentFor time: Duration) -> LinkReport {
     let start = ContinuousClock.now - time
-    let connections = dialed.map(\.connections) + [listener?.connections].compactMap(\.self)
-    func isSilent(_ peer: NodeID) -> Bool {
-      (lastReceived[peer].map { $0 < start } ?? true)
-        && !connections.contains { $0.isReceiving(from: peer, since: start) }
-    }
-    let servers = dialed.filter { $0.peer < codec.node && isSilent($0.peer) }.map {
-      LinkReport.SilentPeer(peer: $0.peer, reason: versions.problem(of: $0.peer) ?? $0.status)
-    }
     let others = listener == nil ? [] : codec.connectingPeers
-    let clients = others.filter(isSilent).map {
-      let silence = lastReceived[$0] == nil ? "has not connected" : "sends nothing"
-      return LinkReport.SilentPeer(peer: $0, reason: versions.problem(of: $0) ?? silence)
-    }
+    let silent = (dialed.map(\.peer).filter { $0 < codec.node } + others).filter { isSilent($0, since: start) }
     return LinkReport(
-      counters: counters, silentPeers: servers + clients,
+      counters: counters, silentPeers: silent.map { LinkReport.SilentPeer(peer: $0, condition: condition(of: $0)) },
       unconnectedPeers: others.filter { !accepted.hasEverConnected($0) })
+  }
+
+  func isSilent(_ peer: NodeID, since start: ContinuousClock.Instant) -> Bool {
+    let connections = dialed.map(\.connections) + [listener?.connections].compactMap(\.self)
+    return (lastReceived[peer].map { $0 < start } ?? true)
+      && !connections.contains { $0.isReceiving(from: peer, since: start) }
   }
 }

@@ -79,6 +79,30 @@ import Testing
     #expect(try text("alpha").replacing(#/, public_key: "[^"]*"/#, with: "") == Self.proposal)
   }
 
+  /// gamma passes all keys on, and gives each honest site keys of its own in place of the other's.
+  @Test func onlyTheTermsShowThatAProposerHasSwappedKeys() throws {
+    let files = try createKeys()
+    func bundle(_ paths: String...) throws -> [String] {
+      [try root.write(paths.map { try String(contentsOfFile: $0, encoding: .utf8) }.joined(), to: "all.pub")]
+    }
+    let withoutBeta = try bundle(files[0], forge("beta", .server(1), .worker(1)), files[2])
+    #expect(refusal { try keys("beta").importKeys(from: withoutBeta) }.contains("has sent keys in your name"))
+    #expect(try keys("alpha").importKeys(from: withoutBeta) == 3)
+    #expect(try keys("beta").importKeys(from: bundle(forge("alpha", .server(0), .worker(0)), files[1], files[2])) == 3)
+    #expect(try value("alpha") != value("beta"))
+  }
+
+  @Test func eachHostOfASiteHasOnlyItsOwnKeys() throws {
+    try edit("beta", "site: beta}", "site: beta, host: ward}")
+    let directory = KeyDirectory.beside(topology: path("beta"))
+    let file = try SiteKeys(site: "beta/ward", topology: path("beta"), directory: directory).create()
+    #expect(file == root["beta/beta-ward.pub"])
+    #expect(directory.entries == ["worker-1.secret"])
+    let found = try SiteKeys(site: nil, topology: path("beta"), directory: directory)
+    #expect(found.site == "beta/ward")
+    #expect(try found.missingSites() == ["alpha", "beta/beta", "gamma"])
+  }
+
   @Test func keysMayArriveInTurnAndTwice() throws {
     let files = try createKeys()
     let beta = try SiteKeys(site: nil, topology: path("beta"), directory: .beside(topology: path("beta")))
@@ -184,7 +208,7 @@ import Testing
     #expect(!directory.isOfSite)
     #expect(refusal { try keys("gamma").create() }.hasSuffix("--site gamma --adopt"))
     _ = try keys("gamma").create(isAdopting: true)
-    #expect(try PublicKeyFile(at: keys("gamma").create()).keys == [.worker(2): key])
+    #expect(try PublicKeyFile.parts(ofFileAt: keys("gamma").create())[0].keys == [.worker(2): key])
     #expect(directory.isOfSite)
   }
 

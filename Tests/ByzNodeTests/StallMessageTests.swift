@@ -32,7 +32,7 @@ import Testing
   }
 
   @Test func theNetworkIsNotBlamedWhileProgramsLoad() {
-    let silent = (0..<5).map { LinkReport.SilentPeer(peer: .server($0), reason: "sends nothing") }
+    let silent = (0..<5).map { LinkReport.SilentPeer(peer: .server($0), condition: LinkCondition(.connected)) }
     func message(after time: Duration) -> String {
       topology.stallMessage(
         of: .worker(0), at: 0, for: time, silent: silent, mayAwaitPrograms: StallWatch().mayAwaitPrograms(after: time))
@@ -46,13 +46,13 @@ import Testing
     func message(_ silent: [Int]) -> String {
       topology.stallMessage(
         of: .worker(0), at: 7, for: .seconds(30),
-        silent: silent.map { LinkReport.SilentPeer(peer: .server($0), reason: "cannot be reached") })
+        silent: silent.map { LinkReport.SilentPeer(peer: .server($0), condition: LinkCondition(.otherTerms)) })
     }
     #expect(message([]) == "stalled at step 7 for 30 s: needs 4 of 5 servers; no peer is silent")
     #expect(
       message([2, 3])
-        == "stalled at step 7 for 30 s: needs 4 of 5 servers; silent: server-2 (cannot be reached), server-3 (cannot "
-        + "be reached)"
+        == "stalled at step 7 for 30 s: needs 4 of 5 servers; silent: server-2 has other terms; server-3 has "
+        + "other terms"
     )
     #expect(message([0, 1, 2, 3, 4]).contains("all peers are silent: check the network of this host"))
   }

@@ -8,15 +8,15 @@ import Testing
 @Suite(.timeLimit(.minutes(10))) struct ForwarderTests {
   private let request = Message.request(.model, step: 0)
 
-  private func worker(of network: TestNetwork, proxy port: UInt16) throws -> TestNode {
-    let endpoint = Endpoint(address: "tcp://only-there.invalid:7000", proxy: "socks5://localhost:\(port)")
+  private func worker(of network: TestNetwork, proxy port: UInt16, scheme: String = "socks5") throws -> TestNode {
+    let endpoint = Endpoint(address: "tcp://only-there.invalid:7000", proxy: "\(scheme)://localhost:\(port)")
     let transport = try Transport(
       network.codec(.worker(0)), endpoints: [.server(0): endpoint], keys: network.keys(of: .worker(0)))
     return TestNode(.worker(0), transport, in: network)
   }
 
   private func reports(_ node: TestNode, _ text: String) -> Bool {
-    node.transport.report(silentFor: .zero).silentPeers.contains { $0.reason.hasSuffix(text) }
+    node.transport.report(silentFor: .zero).silentPeers.contains { $0.condition.text.contains(text) }
   }
 
   private func accept(on listener: TCPSocket, from node: TestNode) throws -> TCPSocket {
@@ -72,9 +72,9 @@ import Testing
   @Test(
     arguments: [
       ([], "cannot be reached"), (Array("HTTP/1.1".utf8), "does not answer in SOCKS5"),
-      ([5, 255], "demands a login, which nodes do not support"),
-      ([5, 0, 5, 2, 0, 1, 0], "does not permit connections to the server"),
-      ([5, 0, 5, 0, 0, 9, 0], "cannot reach the server"),
+      ([5, 255], "needs one in SOCKS5, which nodes do not support"),
+      ([5, 0, 5, 2, 0, 1, 0], "does not permit only-there.invalid:7000"),
+      ([5, 0, 5, 0, 0, 9, 0], "gets no connection to only-there.invalid:7000"),
     ] as [([UInt8], String)])
   func aFailingProxyIsNamed(answer: [UInt8], problem: String) throws {
     let proxy = try TCPSocket(listeningOn: 0)
@@ -87,8 +87,54 @@ import Testing
           client.send(answer)
           clients.append(client)
         }
-        return reports(worker, "is behind the proxy socks5://localhost:\(port), which \(problem)")
+        return reports(worker, "socks5://localhost:\(port) \(problem)")
       })
+  }
+
+  /// The server's greeting arrives in one packet with the proxy's answer.
+  @Test func anHTTPProxyCarriesTheLink() throws {
+    let network = try TestNetwork(.tcp, hasKeys: true)
+    let proxy = try TCPSocket(listeningOn: 0)
+    let server = try network.node(.server(0))
+    let worker = try worker(of: network, proxy: proxy.port(), scheme: "http")
+    try worker.send(request, to: server.id)
+    let client = try accept(on: proxy, from: worker)
+    let target = "only-there.invalid:7000"
+    try expect(Array("CONNECT \(target) HTTP/1.1\r\nHost: \(target)\r\n\r\n".utf8), on: client, from: worker)
+    let upstream = try connect(toFirstServerOf: network)
+    var greeting: [UInt8] = []
+    _ = try run(server) {
+      greeting += upstream.takeAll()
+      return !greeting.isEmpty
+    }
+    client.send("HTTP/1.0 200 OK\r\nVia: test\r\n\r\n".utf8 + greeting)
+    #expect(
+      try run(server, worker) {
+        forward(client, upstream)
+        return server.has(request, from: worker.id)
+      })
+  }
+
+  @Test(arguments: [
+    ("HTTP/1.1 407 Login\r\n\r\n", "answers 407; export https_proxy"), ("HTTP/1.1 403 No\r\n\r\n", "is forbidden"),
+    ("HTTP/1.1 503 Down\r\n\r\n", "cannot be reached by the proxy"), ("SSH-2.0\r\n\r\n", "does not answer in HTTP"),
+    ("", "has a silent port"),
+  ])
+  func theAnswerOfAnHTTPProxyIsNamed(answer: String, problem: String) throws {
+    let proxy = try TCPSocket(listeningOn: 0)
+    let worker = try worker(of: TestNetwork(.tcp), proxy: proxy.port(), scheme: "http")
+    let client = try accept(on: proxy, from: worker)
+    client.send(Array(answer.utf8))
+    #expect(try run(worker) { reports(worker, problem) })
+    withExtendedLifetime(client) {}
+  }
+
+  @Test func aLoginGoesOnlyToItsOwnProxy() {
+    let environment = ["HTTPS_PROXY": "http://ada:p%3Ass@word@Proxy:3128/"]
+    #expect(Proxy("http://proxy:3128", environment: environment)?.login == "ada:p:ss@word")
+    for other in ["http://partner:3128", "http://proxy:80", "socks5://proxy:3128"] {
+      #expect(Proxy(other, environment: environment)?.login == nil)
+    }
   }
 
   /// A server that loads its program is as silent as this socket.
@@ -99,7 +145,7 @@ import Testing
     #expect(
       try run(worker) {
         _ = try listener.accepted()
-        return reports(worker, "or uses another protocol")
+        return reports(worker, "does not have the expected key")
       })
   }
 

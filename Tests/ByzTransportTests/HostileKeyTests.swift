@@ -172,15 +172,15 @@ import Testing
     #expect(
       try run(worker, false0) {
         worker.transport.report(silentFor: .seconds(60)).silentPeers.contains {
-          $0.peer == .server(0) && $0.reason.hasSuffix("uses another protocol")
+          $0.peer == .server(0) && $0.condition.state == .wrongKey
         }
       })
     #expect(false0.received.isEmpty && worker.received.isEmpty)
     let reasons = worker.transport.report(silentFor: .seconds(60)).silentPeers.map(\.peer)
     #expect(reasons == [.server(0), .server(1), .server(2)])
     #expect(
-      worker.transport.report(silentFor: .seconds(60)).silentPeers[2].reason
-        == "\(network.address(of: 2)) cannot be reached")
+      worker.transport.report(silentFor: .seconds(60)).silentPeers[2].condition
+        == LinkCondition(.refused, network.address(of: 2)))
   }
 
   @Test func rejectedNodesReportTheReason() throws {
@@ -190,7 +190,7 @@ import Testing
     #expect(
       try run(server, stranger) {
         stranger.transport.report(silentFor: .seconds(60)).silentPeers.contains {
-          $0.peer == .server(0) && $0.reason.hasSuffix("rejects this node's key")
+          $0.peer == .server(0) && $0.condition.state == .keyRejected
         }
       })
     #expect(server.transport.report(silentFor: .seconds(60)).silentPeers.count == 6 && server.received.isEmpty)

@@ -107,6 +107,7 @@ final class TestNode {
   private(set) var overheard: [(message: Message, sender: NodeID)] = []
   private(set) var differing: [(peer: NodeID?, theirs: [UInt8])] = []
   private(set) var versions: [(name: String, theirs: UInt16)] = []
+  private(set) var view = LinkView()
   private(set) var restarts = 0
   private(set) var refused: [(key: LinkKey, owner: NodeID?, address: String)] = []
 
@@ -137,6 +138,7 @@ final class TestNode {
     case .differingTopology(let peer, let theirs): differing.append((peer, theirs))
     case .differingVersion(let name, let theirs): versions.append((name, theirs))
     case .rejected(let key, let owner, let address): refused.append((key, owner, address))
+    case .view(let new): view = new
     case .restarted: restarts += 1
     case .storeFailed(let reason): Issue.record("\(reason)")
     }

@@ -20,7 +20,7 @@ import Testing
   }
 
   private func reason(for peer: NodeID, of node: TestNode) -> String? {
-    node.transport.report(silentFor: .zero).silentPeers.first { $0.peer == peer }?.reason
+    node.transport.report(silentFor: .zero).silentPeers.first { $0.peer == peer }?.condition.text
   }
 
   @Test func aServerNamesThePeerOnceAndAnswersWithItsOwnVersion() throws {
@@ -34,7 +34,7 @@ import Testing
     #expect(server.versions.map(\.name) == ["worker-2"] && server.versions.map(\.theirs) == [older])
     #expect(
       reason(for: .worker(2), of: server)
-        == "uses version \(newer) of the wire format, and this node version \(WireFormat.version)")
+        == "has another version of byzsgd (wire format \(newer) there, \(WireFormat.version) here)")
     #expect(try run(server) { peer.receive() == network.codec(.server(0)).hello })
   }
 
@@ -45,7 +45,7 @@ import Testing
     #expect(try run(worker) { server.receive() == network.codec(.worker(0)).hello })
     server.send(header(newer))
     #expect(try run(worker) { worker.versions.map(\.name) == ["server-0"] })
-    #expect(reason(for: .server(0), of: worker)?.hasPrefix("uses version \(newer) ") == true)
+    #expect(reason(for: .server(0), of: worker)?.contains("wire format \(newer) there") == true)
     try worker.send(.done, to: .server(0))
     var next: [UInt8]?
     #expect(
@@ -69,7 +69,8 @@ import Testing
     let upgraded = try network.node(.worker(0))
     try upgraded.send(.done, to: server.id)
     #expect(try run(server, upgraded) { server.has(.done, from: .worker(0)) })
-    #expect(reason(for: .worker(0), of: server) == "sends nothing" && server.dropped("worker-0", "tooOften") == 0)
+    #expect(reason(for: .worker(0), of: server) == "is connected")
+    #expect(server.dropped("worker-0", "tooOften") == 0)
   }
 
   @Test func withoutKeysAPeerIsNamedByItsAddress() throws {
@@ -80,7 +81,7 @@ import Testing
     #expect(try run(server) { server.versions.map(\.name) == ["a node at 127.0.0.1"] })
     withExtendedLifetime(peer) {}
     var versions = PeerVersions()
-    #expect((0..<100).count { versions.note(newer, of: nil, at: "192.0.2.\($0)") != nil } == PeerVersions.maxAddresses)
-    #expect(versions.note(newer, of: .worker(0), at: nil) == "worker-0")
+    #expect((0..<100).count { versions.newName(of: nil, at: "192.0.2.\($0)") != nil } == PeerVersions.maxAddresses)
+    #expect(versions.newName(of: .worker(0), at: nil) == "worker-0")
   }
 }

@@ -62,6 +62,8 @@ import Testing
           sender.generation = frames[0].withUnsafeBytes(sender.generation(in:))
           let header = sender.header(of: message, number: number)
           #expect([header] + ByzWireTests.frames(of: message, from: claimed).dropFirst() == frames, "seed \(seed)")
+        case .claims(let states, _, let claimed):
+          #expect(states.keys.sorted() == configuration.quorums.peers(of: claimed), "seed \(seed)")
         case .hello(let claimed):
           hellos += 1
           #expect(configuration.quorums.contains(claimed) && [codec(claimed).hello] == frames, "seed \(seed)")

@@ -137,7 +137,7 @@ import Testing
           "needs 4 of 5 servers; all peers are silent: check the network of this host, and whether the other nodes "
           + "run: server-0 (tcp://127.0.0.1:"
       ))
-    #expect(node.waits(for: "cannot be reached)"))
+    #expect(node.waits(for: "refuses connections"))
     node.process.interrupt()
     #expect(try node.wait().status == 130)
   }

@@ -75,9 +75,9 @@ import Testing
     _ = try quiet.wait()
   }
 
-  @Test func honestSitesEndWithAModelIfAPartnerStopsAtTheLastStep() throws {
+  @Test func honestSitesEndWithAModelIfAPartnerIgnoresTheTerms() throws {
     let early = try launch("beta")
-    #expect(early.waits(for: "waiting for other sites"))
+    #expect(early.waits(for: "links are missing"))
     early.process.interrupt()
     #expect(try early.wait().status == 130)
 
@@ -87,16 +87,14 @@ import Testing
     try FileManager.default.copyItem(atPath: run("beta"), toPath: root["received"])
     #expect(try Program.run("resume", root["received"]).errors.contains("name their directory with --keys"))
 
-    // The hostile site frees its keys from the terms.
+    // The hostile site frees its keys from the terms. Its messages then lack their hash, and are dropped.
     unlink(root["gamma/keys/terms.txt"])
     for name in ["gamma/keys/server-4.secret", "gamma/keys/worker-3.secret"] {
       let key = try String(contentsOfFile: root[name], encoding: .utf8).prefix { $0 != "\n" }
       truncate(root[name], key.utf8.count)
     }
     let hostile = try ["server-4", "worker-3"].map {
-      try Running([
-        "node", $0, topology("gamma"), "--run-directory", run("gamma"), "--quiet", "--fault", "\($0)=crash:step=4",
-      ])
+      try Running(["node", $0, topology("gamma"), "--run-directory", run("gamma"), "--quiet"])
     }
     defer { for node in hostile where node.process.isRunning { node.process.terminate() } }
     let launchers = try [launch("alpha"), Running(["resume", run("beta")])]

@@ -1,11 +1,11 @@
-"""Invents one hospital's patients, in data/patients.csv. The argument, from 0 to 4, says how old they are."""
+"""Invents one hospital's patients, in data/patients.csv. The argument is its name, which decides their age."""
 
 import os
 import sys
 
 import numpy as np
 
-hospital = int(sys.argv[1])
+hospital = ["alpha", "beta", "gamma", "delta"].index(sys.argv[1].partition("/")[0])
 random = np.random.default_rng(hospital)
 age = random.normal(45 + 5 * hospital, 12, 2000)
 pressure = random.normal(130, 15, len(age))

@@ -36,7 +36,8 @@ package struct SiteKeys {
       throw Failure(
         description: "\(directory.path) has the secret keys of \(sites.count) sites, so name yours with --site")
     }
-    return site
+    let hosts = topology.hostNames(of: Array(held.keys))
+    return hosts.count == 1 ? hosts[0] : site
   }
 
   /// Creates the keys that the site's nodes lack, and adds them to the topology.
@@ -112,6 +113,11 @@ package struct SiteKeys {
         throw Failure(description: "\(path): your node \(node) has no public key yet; run \(command)")
       }
       guard directory.holdsSecretKey(of: "\(node)") else {
+        if case let hosts = topology.hostNames(of: nodes), hosts.count > 1 {
+          throw Failure(
+            description: "\(directory.path) lacks the secret key of \(node). If each of your hosts has its own keys, "
+              + "name this one: --site \(hosts.joined(separator: " or "))")
+        }
         throw Failure(
           description: "\(path): your node \(node) has a public key whose secret key is not in \(directory.path). "
             + "Whoever has that secret key can act in your name. If it is yours, name its directory with --keys; "
@@ -130,9 +136,8 @@ package struct SiteKeys {
     try checkSecrets(in: draft.topology)
     var known = draft.topology.nodes.compactMapValues(\.publicKey).mapValues { (key: $0, source: path) }
     var added: [NodeID: PublicKey] = [:]
-    for filePath in files {
-      let name = filePath.sanitized
-      let file = try PublicKeyFile(at: filePath)
+    let parts = try files.flatMap { path in try PublicKeyFile.parts(ofFileAt: path).map { (path.sanitized, $0) } }
+    for (name, file) in parts {
       try checkNodes(of: file, named: name, in: draft.topology)
       for (node, key) in file.keys.sorted(by: { $0.key < $1.key }) where known[node]?.key != key {
         if let other = known[node] {
@@ -167,7 +172,7 @@ package struct SiteKeys {
 
   /// The sites whose keys the topology still lacks.
   package func missingSites() throws -> [String] {
-    let keyless = try TopologyDraft(file: path).topology.nodes.values.filter { $0.publicKey == nil }
-    return Set(keyless.compactMap(\.resolvedSite)).sorted()
+    let topology = try TopologyDraft(file: path).topology
+    return topology.hostNames(of: topology.quorums.nodeIDs.filter { topology.nodes[$0]?.publicKey == nil })
   }
 }

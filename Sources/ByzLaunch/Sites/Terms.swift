@@ -71,6 +71,8 @@ package struct Terms {
   /// It is not shortened: a partner chooses the keys that it sends to each site, so it can search for a collision.
   package var value: String { Self.value(of: text) }
 
+  package var hash: [UInt8] { sha256(of: text) }
+
   /// A second value, of the servers' addresses. With a wrong one, a proposer could cut a site off from honest servers.
   /// They are no terms, since a site that uses a tunnel has addresses of its own.
   package static func addressValue(of topology: Topology) -> String {

@@ -1,6 +1,7 @@
 import ByzAdversary
 import ByzProtocol
 import ByzTopology
+import ByzTransport
 
 /// What the reader of a run's records knows besides these.
 package struct Sight: Sendable {
@@ -165,24 +166,27 @@ extension Diagnosis {
 
 extension Diagnosis {
   private func confirmedSilences(of node: NodeID) -> [Period] {
-    var changes: [(time: Double, witness: NodeID, begins: Bool)] = []
+    var changes: [(time: Double, witness: NodeID, begins: Bool, link: LinkState?)] = []
     for (witness, account) in accounts {
       for claim in account.silences[node, default: []].map({ aligned($0, of: witness) }) where claim.limit > claim.start
       {
-        changes.append((claim.start, witness, true))
-        if !claim.isOpen { changes.append((claim.end, witness, false)) }
+        changes.append((claim.start, witness, true, claim.link))
+        if !claim.isOpen { changes.append((claim.end, witness, false, nil)) }
       }
     }
     changes.sort { ($0.time, $0.begins ? 1 : 0, $0.witness) < ($1.time, $1.begins ? 1 : 0, $1.witness) }
     var witnesses: Set<NodeID> = []
+    var links: [NodeID: LinkState] = [:]
     var confirmed: [Period] = []
     var current: Period?
     for change in changes {
       if change.begins { witnesses.insert(change.witness) } else { witnesses.remove(change.witness) }
+      links[change.witness] = change.link
       if areConvincing(witnesses, about: node, at: change.time) {
         var silence = current ?? Period(of: node, .unreachable, from: change.time)
         silence.end = max(change.time, times.upperBound)
         silence.peers = witnesses.union(silence.peers).sorted()
+        silence.link = Dictionary(grouping: links.values, by: \.self).first { 2 * $1.count > witnesses.count }?.key
         current = silence
       } else if var silence = current.take() {
         silence.close(at: change.time)

@@ -2,6 +2,7 @@ import ByzMetrics
 import ByzPOSIX
 import ByzProtocol
 import ByzSystem
+import ByzTransport
 import Foundation
 
 /// What a node is doing. It overwrites its `heartbeat.json` with this about once a second.
@@ -43,6 +44,7 @@ extension RunDirectory {
   /// Records that this process runs `node` from now on.
   package func recordStart(of node: NodeID) {
     let start = StatusEvent(.started, previousHeartbeat: readHeartbeat(of: node))
+    unlink(path(of: .links, node))
     record(start, of: node)
     write(Heartbeat(time: start.time, step: 0, state: .training, since: start.time), of: node)
   }
@@ -53,6 +55,21 @@ extension RunDirectory {
     else { return }
     try? file.write(contentsOf: line.utf8)
     try? file.borrowed.resize(to: Int64(line.utf8.count))
+  }
+
+  /// A node continues if this fails.
+  package func write(_ view: LinkView, of node: NodeID) {
+    let file = path(of: .links, node)
+    // It does not wait for the disk, since peers can change the view in every second.
+    let new = "\(file).new"
+    unlink(new)
+    try? OwnedDescriptor.create(new, isDurable: false) { try $0.write(contentsOf: JSON.text(of: view)) }
+    rename(new, file)
+  }
+
+  /// Nil unless the node is a site's.
+  package func readLinks(of node: NodeID) -> LinkView? {
+    read(path(of: .links, node), atMost: NodeFile.trimmedSize).flatMap { try? JSON.value(LinkView.self, in: $0) }
   }
 
   /// Nil if there is none, or if it is being overwritten.

@@ -55,7 +55,9 @@ package struct NodeAccount: Sendable {
     case .silence:
       for peer in peers where silences[peer]?.last?.isOpen != true {
         let earlier = silences[peer, default: []].suffix(Self.maxSilencesOfPeer - 1)
-        silences[peer] = earlier + [Period(of: peer, .unreachable, from: max(time, earlier.last?.end ?? time))]
+        var silence = Period(of: peer, .unreachable, from: max(time, earlier.last?.end ?? time))
+        silence.link = event.link
+        silences[peer] = earlier + [silence]
       }
     case .contact: for peer in peers { silences[peer]?.closeLast(at: time) }
     case .writeFailed where writeFailures.last?.isOpen != true:

@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzTransport
 
 /// What a node is doing.
 public enum NodeState: String, Codable, Sendable {
@@ -52,6 +53,8 @@ public struct Period: Codable, Equatable, Sendable {
   public var error: String?
   /// The peers for which it says that it waits, or those that say that it is unreachable.
   public var peers: [NodeID] = []
+  /// Of an unreachable node: the state of its link, if most of those peers name the same one.
+  public var link: LinkState?
   /// Of an incident: the nodes that say that they have waited for this one, far longer than usual.
   public var waiters: [NodeID] = []
   /// Of an incident: the run's step at `start` and at `end`. In a long run, these are rounded down.

@@ -3,6 +3,7 @@ import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzText
+import ByzTransport
 import Foundation
 
 /// A line of a node's `events.jsonl`: something other than a usual step has happened to the node.
@@ -50,6 +51,8 @@ package struct StatusEvent: Codable, Equatable, Sendable {
   package var exit: String?
   /// Of `computing`: true if that takes far longer than usual; nil if the node does not know yet what is usual.
   package var isLate: Bool?
+  /// Of `silence`: the state of the link when the node noticed it.
+  package var link: LinkState?
   /// Of `paused`: true if `byzsgd inject` has done it.
   package var isInjected: Bool?
   /// Of `started`: the last heartbeat of the previous process.

@@ -92,11 +92,13 @@ package struct NodeFile: Sendable {
   }
   /// The node's last `Heartbeat`.
   package static let heartbeat = NodeFile(name: "heartbeat.json", audience: .owner) { _ in Heartbeat.maxBytes }
+  /// The last `LinkView` of a site's node.
+  package static let links = NodeFile(name: "links.json") { _ in trimmedSize }
 
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
     metrics, recent, log, events, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
-    terms, evidence, signatures, privateSummary, summary, lock, heartbeat, exitStatus,
+    terms, evidence, signatures, privateSummary, summary, lock, links, heartbeat, exitStatus,
   ]
 }
 

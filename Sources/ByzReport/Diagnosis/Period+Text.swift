@@ -1,6 +1,7 @@
 import ByzProtocol
 import ByzRecord
 import ByzText
+import ByzTransport
 import Foundation
 
 extension NodeState {
@@ -31,7 +32,9 @@ extension Period {
 
   /// Why the node is in this state, and who says so; nil if there is nothing to add.
   var cause: String? {
-    if state == .unreachable { return "no messages, according to \(nodeRanges(peers))" }
+    if state == .unreachable {
+      return "no messages, according to \(nodeRanges(peers))" + (link.map { "; it \($0.text)" } ?? "")
+    }
     if state == .unknown { return isIncident ? "its records do not arrive here" : nil }
     // The quotes keep a node from passing its words off as ours.
     let report = shortError.map { "\"\($0.replacing("\"", with: "'"))\"" }
@@ -99,7 +102,7 @@ struct IncidentGroup {
     let needsTime = first.state == .computing || !(ignoringTime || (first.state == .unableToWrite && first.isOpen))
     return (isSimultaneous || !needsTime)
       && (other.state, other.isOpen, other.isInjected) == (first.state, first.isOpen, first.isInjected)
-      && (other.exit, other.shortError) == (first.exit, first.shortError)
+      && (other.exit, other.shortError, other.link) == (first.exit, first.shortError, first.link)
       && (other.state != .waiting || other.peers == first.peers) && !incidents.contains { $0.node == other.node }
   }
 

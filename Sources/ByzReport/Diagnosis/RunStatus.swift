@@ -32,6 +32,8 @@ package struct RunStatus: Encodable {
   /// What is wrong now, and what the records cannot tell, a sentence each.
   let problems: [String]
   let caveats: [String]
+  /// Nil unless the nodes are a site's, and run.
+  let links: LinkTable?
 
   private static let maxIncidentLines = 10
 
@@ -44,6 +46,7 @@ package struct RunStatus: Encodable {
     nodes = run.topology.quorums.nodeIDs.compactMap { id in diagnosis.statuses[id].map { Node(id, $0, in: run) } }
     incidents = diagnosis.incidents
     caveats = diagnosis.caveats
+    links = LinkTable(of: run, diagnosis)
     let states = nodes.filter { !diagnosis.unrecorded.contains($0.id) }.map(\.state)
     state =
       if let outcome = run.summary?.outcome {
@@ -56,11 +59,12 @@ package struct RunStatus: Encodable {
         diagnosis.isStalled ? "stalled" : "running"
       }
     let open = IncidentGroup.groups(of: diagnosis.openIncidents).map { $0.sentence(isLive: run.summary == nil) }
-    let resumption = "to continue: byzsgd resume \(RunDirectory.shown(run.directory.path).shellQuoted)"
+    let code = run.topology.code().isEmpty ? "" : " --code PROGRAM"
+    let resumption = "to continue: byzsgd resume \(RunDirectory.shown(run.directory.path).shellQuoted)\(code)"
     let canResume =
       !states.isEmpty && states.allSatisfy(\.hasEnded) && step < steps && run.summary?.outcome != .diverged
     problems =
-      (open.isEmpty ? [diagnosis.holdUp].compactMap(\.self) : open)
+      (open.isEmpty ? [links?.holdUp ?? diagnosis.holdUp].compactMap(\.self) : open)
       + (diagnosis.mayHaveMissedEnd(of: run) ? [Topology.adviceAfterMissedEnd] : []) + (canResume ? [resumption] : [])
   }
 
@@ -76,7 +80,7 @@ package struct RunStatus: Encodable {
     let earlier = incidents.filter { !$0.isOpen }.lines(under: "earlier incidents", atMost: Self.maxIncidentLines)
     let parts = [
       ["\(state): step \(step) of \(steps)"] + problems.map { RunSummary.fitted("  \($0)") }, table.lines,
-      earlier.map(RunSummary.fitted), caveats.map(RunSummary.fitted),
+      links?.lines() ?? [], earlier.map(RunSummary.fitted), caveats.map(RunSummary.fitted),
     ]
     return parts.filter { !$0.isEmpty }.map { $0.joined(separator: "\n") }.joined(separator: "\n\n")
   }

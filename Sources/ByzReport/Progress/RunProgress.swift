@@ -19,6 +19,8 @@ package struct RunProgress {
   private var diagnosis: Diagnosis?
   private var nextDiagnosis = MonotonicTime(milliseconds: 0)
   private var announcer = IncidentAnnouncer()
+  private var links: LinkTable?
+  private var linkAnnouncer = LinkAnnouncer()
   private var hasShownCaveat = false
   /// The step at which a site was told that it may have missed the end.
   private var advisedStep: Int?
@@ -49,6 +51,7 @@ package struct RunProgress {
     shown = now
     if isDue { nextDiagnosis = now }
     for message in update(namesWorkers: !display.isQuiet) { display.show(message) }
+    if let text = linkNews(isInView: display.isTerminal && !display.isQuiet && step == 0) { display.show(text) }
     // A log shows at once that training has begun.
     let isFirstSpeed = !hasShownSpeed && step > began?.step ?? .max
     hasShownSpeed = hasShownSpeed || isFirstSpeed
@@ -65,6 +68,12 @@ package struct RunProgress {
     // The speed is measured anew after a stall.
     if step > 0, diagnosis?.isStalled == true || step < began?.step ?? .max { began = (now, step) }
     return messages
+  }
+
+  /// The table of links: before the first step, and later whenever this host loses or regains a link.
+  private mutating func linkNews(isInView: Bool) -> String? {
+    guard let links, !isInView, step < total else { return nil }
+    return linkAnnouncer.news(in: links, onlyOfOwnLinks: step > 0)
   }
 
   private mutating func diagnose(namesWorkers: Bool) -> [String] {
@@ -94,6 +103,7 @@ package struct RunProgress {
     guard let sight else { return [] }
     let diagnosis = run.diagnosis(with: sight)
     self.diagnosis = diagnosis
+    if run.site != nil { links = LinkTable(of: run, diagnosis) }
     var messages = announcer.news(in: diagnosis.incidents)
     let mayHaveMissedEnd = diagnosis.mayHaveMissedEnd(of: run)
     if !hasShownCaveat, mayHaveMissedEnd || diagnosis.openIncidents.contains(where: { run.nodes[$0.node] == nil }) {
@@ -142,7 +152,10 @@ package struct RunProgress {
     if let last = run.evaluations(\.accuracy).last {
       parts.append(String(format: "accuracy %.4f at %d", last.value, last.step))
     }
-    if let diagnosis, let text = diagnosis.holdUp {
+    if let text = links?.holdUp, step == 0 || diagnosis?.holdUp != nil {
+      // The peers for which nodes wait may only be waiting themselves.
+      parts = [parts[0], text]
+    } else if let diagnosis, let text = diagnosis.holdUp {
       // A terminal cuts off the end of a long line. The error of a node that keeps failing was announced once.
       let hasFailingNodes = diagnosis.openIncidents.contains { $0.state == .restarting && $0.error != nil }
       parts = [parts[0], hasFailingNodes ? "waiting for nodes that failed; byzsgd status shows them" : text]
@@ -163,6 +176,7 @@ package struct RunProgress {
 
   /// The progress with a row for each node, for a terminal.
   func view(in size: Display.Size) -> [String] {
-    RunView.lines(of: run, incidents: diagnosis?.openIncidents ?? [], headedBy: line, in: size)
+    if step == 0, let links { return links.view(headedBy: line, in: size) }
+    return RunView.lines(of: run, incidents: diagnosis?.openIncidents ?? [], headedBy: line, in: size)
   }
 }

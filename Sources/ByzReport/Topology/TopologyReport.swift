@@ -264,42 +264,39 @@ public struct TopologyReport {
 
   private static let maxShares = 20
 
-  /// The average number of models that gathers add to a step. Servers with equal models send only hashes.
-  private var modelsAmongServers: Double {
-    topology.agreesOnInputs ? 0 : Double(servers.count * (servers.count - 1)) / Double(topology.training.gatherEvery)
-  }
-
-  /// The bytes that all nodes together send in an average step.
-  private var bytesPerStep: (models: Double, momentums: Double, gathers: Double) {
-    let encoding = topology.protocolConfiguration.encoding
-    let dimension = topology.model.dimension
-    return (
-      modelsToWorkers * Double(encoding.byteCount(of: .model, to: .worker, elements: dimension)),
-      Double(servers.count * workers.count * encoding.byteCount(of: .momentum, to: .server, elements: dimension)),
-      modelsAmongServers * 4 * Double(dimension)
-    )
-  }
-
   private var costs: String {
-    let serverCount = servers.count
-    let workerCount = workers.count
-    let vector = 4 * Double(topology.model.dimension)
-    let models = modelsToWorkers
-    let (modelBytes, momentumBytes, gatherBytes) = bytesPerStep
-    let total = modelBytes + momentumBytes + gatherBytes
-    let gathers =
-      topology.agreesOnInputs
-      ? "only hashes, while the models are equal"
-      : "\(short(modelsAmongServers)) messages on average, \(byteSize(gatherBytes))"
+    let traffic = TrafficEstimate(topology)
+    let dimension = topology.model.dimension
+    let steps = topology.training.steps
+    let parts = traffic.flows.grouped { $0.name }.map { "  \($0[0].name): \(byteSize(traffic.bytes(of: $0[0].name)))" }
+    let halving =
+      topology.training.precision == .float32
+      ? "training.precision: bfloat16 would halve the vectors"
+      : "half as many steps with training.local_steps: \(2 * topology.training.localSteps) would halve the whole"
     return """
-      a step with d = \(topology.model.dimension), a vector of \(byteSize(vector)):
-        models to workers: \(short(models)) messages\(models == models.rounded() ? "" : " on average"), \
-      \(byteSize(modelBytes))
-        momentums to servers: \(serverCount * workerCount) messages, \(byteSize(momentumBytes))
-        models among servers: \(gathers)
-        all \(topology.training.steps) steps: \(byteSize(total * Double(topology.training.steps)))
-      \(linkTimes(bytes: total / Double(serverCount)))
+      a step with d = \(dimension), a vector of \(byteSize(4 * Double(dimension))):
+      \(parts.joined(separator: "\n"))
+        all \(steps) steps: \(byteSize(traffic.bytes() * Double(steps)))
+        (\(halving))
+      \(links(traffic).joined(separator: "\n"))
       """
+  }
+
+  /// A table of the hosts' links. Both directions add up to the time, since models go out before momentums come in.
+  private func links(_ traffic: TrafficEstimate) -> [String] {
+    func host(of node: NodeID) -> String? { topology.nodes[node]?.resolvedHost ?? topology.nodes[node]?.site }
+    let speeds = [20, 100, 1000]
+    let hosts = topology.quorums.nodeIDs.grouped { host(of: $0) ?? "\($0)" }
+    let rows = hosts.grouped { $0.map(\.role) }.map { alike in
+      let (sent, received) = traffic.link(of: alike[0])
+      let names = alike.compactMap { host(of: $0[0]) }
+      return [
+        names.count < alike.count ? "of a \(alike[0][0].role)" : shortList(names), byteSize(sent), byteSize(received),
+      ]
+        + speeds.map { "\(short(8 * (sent + received) / Double($0) / 1e6)) s" }
+    }
+    return ["a step on each host's link:"]
+      + TextTable([["host", "sends", "receives"] + speeds.map { "at \($0) Mbit/s" }] + rows).lines
   }
 
   /// The memory, disk space and disk writes that nodes need, and whether this host can run all of them.
@@ -333,26 +330,6 @@ public struct TopologyReport {
     let problem = placement.problem(running: all, in: ".").map { ["  warning: if all run on this host, \($0)"] } ?? []
     return (sizes + problem + (placement.areVectorsLarge ? writes : []))
       .joined(separator: "\n")
-  }
-
-  /// The transfer time per step on a server's link, which is the bottleneck. Both directions add up, since models go
-  /// out before momentums come in.
-  private func linkTimes(bytes: Double) -> String {
-    let times = [20, 100, 1000].map { "\(short(8 * bytes / Double($0) / 1e6)) s at \($0) Mbit/s" }
-    let halving =
-      topology.training.precision == .float32
-      ? "training.precision: bfloat16 would halve this"
-      : "half as many steps with training.local_steps: \(2 * topology.training.localSteps) would halve the whole"
-    return "  a step on a server's link: at least \(times.joined(separator: ", "))\n    (\(halving))"
-  }
-
-  /// The number of models that servers send to workers in a step: the average without attacks.
-  private var modelsToWorkers: Double {
-    let count = Double(servers.count)
-    let workers = Double(workers.count)
-    if topology.agreesOnInputs { return workers * Double(servers.byzantine + 1) }
-    guard topology.protocolKind == .synchronous else { return workers * count }
-    return workers * (1 + (count - 1) / Double(topology.training.gatherEvery) + Double(servers.byzantine) / count)
   }
 
   private var warnings: String? {
@@ -426,8 +403,8 @@ extension TopologyReport {
 
   private var briefCosts: String? {
     guard topology.isDescribed else { return nil }
-    let (models, momentums, gathers) = bytesPerStep
-    let bytes = models + momentums + gathers
+    let traffic = TrafficEstimate(topology)
+    let bytes = traffic.bytes()
     let placement = VectorPlacement(topology)
     let all = topology.quorums.nodeIDs
     let needs = placement.needs(of: all, among: all)
@@ -444,6 +421,7 @@ extension TopologyReport {
     if let problem = placement.problem(running: all, in: ".") {
       lines.append("  warning: if all run on this host, \(problem)")
     }
+    if topology.namesOtherHosts { lines += links(traffic) }
     return lines.joined(separator: "\n")
   }
 }

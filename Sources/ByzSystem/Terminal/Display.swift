@@ -11,7 +11,7 @@ public final class Display {
   package let isQuiet: Bool
   private let output: FileHandle
   private let writer: NonblockingOutput
-  private let isTerminal: Bool
+  package let isTerminal: Bool
   /// The lines on the terminal, which the next progress replaces.
   private var shown: [String] = []
   /// The one-line form of the progress, which `finish` leaves.

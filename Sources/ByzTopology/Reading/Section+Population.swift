@@ -98,8 +98,12 @@ extension Field {
 
   fileprivate func proxy() -> String? {
     guard let text = text() else { return nil }
-    if text.hasPrefix("socks5://"), AddressSyntax.isHostAndPort(text.dropFirst(9), binding: false) { return text }
-    return fail("must be socks5://HOST:PORT with a port from 1 to 65535, not '\(text.shown())'")
+    if let match = text.wholeMatch(of: #/(?:http|socks5)://(.*)/#), AddressSyntax.isHostAndPort(match.1, binding: false)
+    {
+      return text
+    }
+    // The value is not repeated, since it may have a password.
+    return fail("must be http://HOST:PORT or socks5://HOST:PORT; a login belongs in the variable https_proxy")
   }
 
   /// Reads a host name, optionally with a user: `ada@host`.
@@ -132,6 +136,8 @@ extension NodePlacement {
     if role == .worker, section[.bus].value != nil {
       section[.bus].report("only servers have a bus; leave it out")
     }
+    let hasNoData = section[.data].text() == NodePlacement.noData
+    if hasNoData, role == .worker { section[.data].report("only a server can do without data; name a directory") }
     let work = section[.work]
     for field in [work, section[.processes], section[.nodeConfig]] where role == .server && field.value != nil {
       field.report("only workers compute gradients; leave it out")
@@ -139,9 +145,11 @@ extension NodePlacement {
     self.init(
       host: section[.host].host(), address: address.endpoint(directory: directory, binding: false),
       bind: section[.bind].endpoint(directory: directory, binding: true), publicKey: section[.publicKey].publicKey(),
-      dataPath: section[.data].path(in: directory), bus: section[.bus].endpoint(directory: directory, binding: false),
+      dataPath: hasNoData ? nil : section[.data].path(in: directory),
+      bus: section[.bus].endpoint(directory: directory, binding: false),
       site: section[.site].value.map { _ in section[.site].runName(defaultValue: "") },
       workShare: work.value.map { _ in work.number(in: .workShare, defaultValue: 1) })
+    self.hasNoData = hasNoData
     proxy = section[.proxy].proxy()
     program = ProgramOptions(
       arguments: section[.arguments], processes: section[.processes], stepLimit: section[.stepLimit])

@@ -175,11 +175,12 @@ extension NodePlacement {
           "Servers only: where other nodes reach it, `tcp://HOST:PORT`, `tcp://[IPv6]:PORT` or `ipc://PATH`."),
         "bind": .anyText.described("Servers only: where it listens, if not at `address`, such as `tcp://*:7001`."),
         "proxy": .anyText.described(
-          "Connects to servers on other hosts through `socks5://HOST:PORT`. See [firewalls.md](../hosts/firewalls.md)."
+          "Connects to servers on other hosts through `http://HOST:PORT` or `socks5://HOST:PORT`. See "
+            + "[firewalls.md](../hosts/firewalls.md)."
         ),
         "public_key": .anyText.described(
           "The node's public key. `byzsgd keys TOPOLOGY` writes it here. All nodes must agree on it."),
-        "data": .anyText.described("The node's own data directory."),
+        "data": .anyText.described("The node's own data directory. A server with `none` evaluates no model."),
         "site": .anyText.described(
           "The organisation that runs the node, for `byzsgd check` and reports. Default: the host."),
         "work": .number(in: .workShare).described(

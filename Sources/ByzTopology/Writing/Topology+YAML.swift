@@ -55,7 +55,8 @@ extension Topology {
       let fields = [
         ("id", id.description), ("host", placement.host), ("address", placement.address), ("bind", placement.bind),
         ("proxy", placement.proxy),
-        ("public_key", placement.publicKey?.description), ("data", placement.dataPath), ("bus", placement.bus),
+        ("public_key", placement.publicKey?.description),
+        ("data", placement.hasNoData ? NodePlacement.noData : placement.dataPath), ("bus", placement.bus),
         ("site", placement.site),
       ]
       let given =

@@ -11,8 +11,10 @@ import ByzWorkload
 /// let text = try TopologyTemplate(hosts: ["alpha", "beta"], servers: 5, workers: 7).yaml(file: "topology.yaml")
 /// ```
 public struct TopologyTemplate: Sendable {
-  /// The hosts as ssh knows them, `HOST` or `USER@HOST`. Node k of each role runs on host k modulo their number.
+  /// Each as `[SITE/][USER@]HOST`. Node k of each role runs on host k modulo their number.
   public var hosts: [String]
+  /// Hosts, as `SITE/HOST`, that run the servers of their sites and have no data.
+  public var serverHosts: [String] = []
   /// Whether all nodes are pods of one namespace, and the servers' addresses are Services. There are no hosts then.
   public var usesServices = false
   public var servers: Int
@@ -25,6 +27,8 @@ public struct TopologyTemplate: Sendable {
   public var byzantineWorkers: Int
   /// The port of server-0; the following servers have the following ports.
   public var port = 7000
+  /// Whether all servers have `port` instead.
+  public var hasOnePort = false
   /// The path of the user's program or of an app's `pyproject.toml`, relative to the file; nil for MNIST.
   public var program: String?
   /// Whether `program` is the directory of a Flower app, and the scripts of that app.
@@ -67,7 +71,17 @@ public struct TopologyTemplate: Sendable {
   /// - Throws: invalid values, with the option of `byzsgd init` that sets them.
   public func yaml(file path: String) throws(TopologyError) -> String {
     if let optionError { throw TopologyError(problems: [optionError]) }
-    let text = text(for: try hosts.map { host throws(TopologyError) in try TemplateHost(host) })
+    let own = try hosts.map { host throws(TopologyError) in try TemplateHost(host) }
+    let separate = try serverHosts.map { host throws(TopologyError) in try TemplateHost(host, option: "--server-at") }
+    for (text, host) in zip(serverHosts, separate) {
+      if own.contains(where: { $0.siteName == host.site }), separate.count(where: { $0.site == host.site }) == 1 {
+        continue
+      }
+      throw TopologyError(problems: [
+        "--server-at \(text.shown()): must be SITE/HOST, once for a site that --host names"
+      ])
+    }
+    let text = text(for: own, serversAt: separate)
     do {
       _ = try TopologyDraft(yaml: text, file: path)
     } catch {
@@ -106,6 +120,7 @@ extension TopologyTemplate {
     if !(1...65_535).contains(port) || port + servers - 1 > 65_535 {
       return "--port \(port): the \(servers) servers listen at ports from there on, which must be from 1 to 65535"
     }
+    if hasOnePort, !usesServices, servers > hosts.count { return "--same-port needs a host for each server" }
     if let problem = RunName.problem(of: name) { return "--name \(problem)" }
     if let program, !program.hasSuffix(".py") && appDirectory == nil || program.unicodeScalars.contains("\0") {
       return
@@ -163,26 +178,28 @@ extension TopologyTemplate {
       return nil
     }
     return """
-      quorum:
+
         # A step needs only so many nodes, so that any one host may crash. A much slower host then misses steps.
         servers: \(serverQuorum)
         workers: \(workerQuorum)
       """
   }
 
-  private func text(for hosts: [TemplateHost]) -> String {
-    func host(_ index: Int) -> TemplateHost { hosts[index % hosts.count] }
+  private func text(for hosts: [TemplateHost], serversAt separate: [TemplateHost]) -> String {
     let serverLines = (0..<servers).map { index in
       let service = KubernetesNames(run: name).name(of: .server(index))
-      let server = ServerAddress(host: usesServices ? service : host(index).bareHost, port: port + index)
+      let home = usesServices ? nil : hosts[index % hosts.count]
+      let away = separate.first { $0.site == home?.siteName }
+      let server = ServerAddress(host: (away ?? home)?.bareHost ?? service, port: hasOnePort ? port : port + index)
       let bind = server.bind.map { ", bind: \"\($0)\"" } ?? ""
-      let hostField = usesServices ? "" : ", host: \(host(index).name.yamlScalar)"
+      let hostField =
+        away.map { ", \($0.fields), data: \(NodePlacement.noData)" } ?? home.map { ", \($0.fields)" } ?? ""
       return "    - {id: server-\(index)\(hostField), address: \"\(server.address)\"\(bind)}"
     }
     let workerLines =
       usesServices
       ? (0..<workers).map { "    - {id: worker-\($0)}" }
-      : workerHosts.enumerated().map { "    - {id: worker-\($0), host: \(hosts[$1].name.yamlScalar)}" }
+      : workerHosts.enumerated().map { "    - {id: worker-\($0), \(hosts[$1].fields)}" }
     let subject = program.map { "the model of \($0.shown())" } ?? "a small network on MNIST"
     let own = appDirectory.map { "flower: \($0.yamlScalar)" } ?? program.map { "python: \($0.yamlScalar)" }
     let model = ([own ?? "architecture: mlp"] + (scripts?.yaml ?? [])).joined(separator: ", ")
@@ -200,9 +217,11 @@ extension TopologyTemplate {
       data: {\(dataset)path: \(dataPath.yamlScalar)}
       training:
       \(trainingLines)
-      \(crashQuorumLines ?? "# quorum:")
-        # Once enough nodes for a step are there, they wait 10 s for the others. For sites that start on their own:
-        # start_grace_ms: 600000
+      quorum:\(crashQuorumLines ?? "")
+        # Once enough nodes for a step are there, they wait up to ten minutes for the people who start the others.
+        start_grace_ms: 600000
+        # At the end, servers wait 3 s for a site that lacks the final model. For slow links:
+        # linger_ms: 60000
       # If you start nodes by hand, each further run with the same keys needs a new id:
       # run_id: second-run
       servers:
@@ -227,12 +246,19 @@ private struct TemplateHost {
   /// The host as ssh knows it: `USER@HOST` or `HOST`.
   let name: String
   let bareHost: String
+  let site: String?
 
-  init(_ text: String) throws(TopologyError) {
+  var siteName: String { site ?? name }
+  var fields: String { (site.map { "site: \($0.yamlScalar), " } ?? "") + "host: \(name.yamlScalar)" }
+
+  init(_ text: String, option: String = "--host") throws(TopologyError) {
     let refusal = TopologyError(problems: [
-      "--host '\(text.shown())': must be HOST or USER@HOST, without a port"
+      "\(option) '\(text.shown())': must be HOST or USER@HOST, without a port, and perhaps after SITE/"
     ])
-    let parts = text.split(separator: "@", omittingEmptySubsequences: false).map(String.init)
+    site = text.contains("/") ? String(text.prefix { $0 != "/" }) : nil
+    guard site.map(RunName.isGood) != false else { throw refusal }
+    let parts = text.trimmingPrefix("\(site ?? "")/").split(separator: "@", omittingEmptySubsequences: false).map(
+      String.init)
     guard parts.count <= 2, !parts.contains(""), var bareHost = parts.last else { throw refusal }
     if bareHost.hasPrefix("["), bareHost.hasSuffix("]") { bareHost = String(bareHost.dropFirst().dropLast()) }
     // The name may resolve to IPv6 only, and a server listens at one address.

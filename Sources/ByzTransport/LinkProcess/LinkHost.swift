@@ -17,7 +17,7 @@ public final class LinkHost {
   private enum Slot: Equatable {
     case message(of: NodeID, Message.Slot)
     case reconnection(of: NodeID)
-    case report, reportReply
+    case report, reportReply, view
     case other(Int)
   }
 
@@ -152,6 +152,7 @@ public final class LinkHost {
     case .status(let status):
       var slot = Slot.other(otherCount)
       if case .reconnected(let peer) = status { slot = .reconnection(of: peer) } else { otherCount += 1 }
+      if case .view = status { slot = .view }
       outbox.put(try ChannelMessage(.status, encoding: status), in: slot)
     case .event:
       // Only Byzantine nodes get these events, and they run their links in their own process.

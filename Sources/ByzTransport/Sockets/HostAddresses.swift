@@ -17,6 +17,9 @@ struct HostAndPort: Sendable {
     self.port = port
   }
 
+  /// As in a URL.
+  var authority: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
+
   /// The 4 or 16 bytes of the host's IP address; nil for a name.
   var numericHost: [UInt8]? {
     var bytes = [UInt8](repeating: 0, count: 16)

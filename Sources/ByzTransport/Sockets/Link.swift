@@ -4,18 +4,6 @@ import CZeroMQ
 /// A link to a peer that this node dials. It has its own socket, so that ZeroMQ reports when this peer accepts
 /// messages.
 final class DialedLink {
-  enum Problem: String {
-    case unreachable = "cannot be reached"
-    case rejected = "rejects this node's key"
-    case unanswered = "accepts connections, but does not answer yet"
-    case wrongPeer = """
-      does not have the expected key, limits connections for now, is a forwarder without its server, or uses another \
-      protocol
-      """
-    case lost = "closed the connection"
-    case mute = "has stopped sending heartbeats"
-  }
-
   /// How often a server sends its hello over each TCP connection that it has accepted.
   ///
   /// The kernel's heartbeats reach only the next forwarder, which may keep a connection open after it has lost the
@@ -29,7 +17,7 @@ final class DialedLink {
   let isShared: Bool
   let address: String
   /// Nil while the link works.
-  private(set) var problem: Problem? = .unreachable
+  private(set) var problem: LinkState? = .absent
   private var connectedAt = ContinuousClock.now
   /// A peer that cannot make a handshake closes the connection within this time. A server that still loads its program
   /// lets the handshake time out, which takes longer.
@@ -37,7 +25,7 @@ final class DialedLink {
   var connections: Connections
   /// Whether the link has begun to connect.
   private(set) var isOpen = false
-  private let hello: OutgoingMessage
+  private let hello: OutgoingMessage?
   let dialer: Dialer
   var queue = SendQueue()
   private let maxSilence: Duration
@@ -52,11 +40,12 @@ final class DialedLink {
   private var awakeSince = ContinuousClock.now
 
   /// - Parameters:
-  ///   - hello: the first message of each connection. It names this node, so that the peer can send first.
+  ///   - hello: the first message of each connection. It names this node, so that the peer can send first. A test
+  ///     of the links has none.
   ///   - isRestart: whether an earlier process of this node had this link.
   ///   - handlingTime: how long the server's links may be busy with a vector.
   init(
-    to peer: NodeID, at endpoint: Endpoint, isShared: Bool, hello: OutgoingMessage, in context: ZeroMQContext,
+    to peer: NodeID, at endpoint: Endpoint, isShared: Bool, hello: OutgoingMessage?, in context: ZeroMQContext,
     keys: LinkKeys?, limits: SocketLimits, isRestart: Bool, handlingTime: Duration = .zero
   ) throws {
     self.peer = peer
@@ -78,10 +67,8 @@ final class DialedLink {
     try dialer.update(at: .now)
   }
 
-  /// The address, and why no messages arrive from it.
-  var status: String {
-    "\(address) \(problem.map { dialer.problem ?? $0.rawValue } ?? "is connected, but sends nothing")"
-  }
+  /// Why the link does not work; nil if it does.
+  var failure: LinkCondition? { problem.map { dialer.failure ?? LinkCondition($0, address) } }
 
   var hasUnsentMessages: Bool { !isHolding && queue.isReady }
 
@@ -129,7 +116,7 @@ final class DialedLink {
       case ZMQ_EVENT_CONNECTED:
         isAbandoned = false
         connectedAt = now
-        if problem != .rejected && problem != .wrongPeer { problem = .unanswered }
+        if problem != .keyRejected && problem != .wrongKey { problem = .unanswered }
         connections.opened(event.value, of: peer, at: now)
         enlargeBuffers(of: event.value, at: address)
       case ZMQ_EVENT_HANDSHAKE_SUCCEEDED:
@@ -140,23 +127,24 @@ final class DialedLink {
         isHolding = false
         problem = nil
         // The hello names this node to the peer. If the queue is full, the messages in it do so.
-        _ = try socket.send(hello)
+        if let hello { _ = try socket.send(hello) }
       case ZMQ_EVENT_HANDSHAKE_FAILED_AUTH:
-        problem = .rejected
+        problem = .keyRejected
       case ZMQ_EVENT_DISCONNECTED:
         _ = connections.closed(event.value)
         // A long vector before the next hello would delay the server's heartbeats.
         isAbandoned = true
         isHolding = true
-        if problem == .unanswered || problem == .wrongPeer {
-          problem = now - connectedAt < Self.maxRefusalTime ? .wrongPeer : .unanswered
+        if problem == .unanswered || problem == .wrongKey {
+          problem = now - connectedAt < Self.maxRefusalTime ? .wrongKey : .unanswered
         }
         problem = problem ?? .lost
+      case ZMQ_EVENT_CONNECT_DELAYED: break
       default:
         // A connection may have opened just before the dialer left its address.
         connections.forgetAll()
         isAbandoned = false
-        problem = problem ?? .unreachable
+        problem = problem ?? .lost
       }
     }
     return reconnected

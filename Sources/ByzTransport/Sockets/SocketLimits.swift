@@ -16,6 +16,7 @@ struct SocketLimits {
   /// The most messages with vectors that a peer sends before this node has read its hello.
   var firstVectors = 2
 
+  static let connectMilliseconds: Int32 = 2_000
   static let lingerMilliseconds: Int32 = 1_000
   /// How long sent bytes may stay without an acknowledgement.
   static let unacknowledgedMilliseconds: Int32 = 5_000
@@ -35,7 +36,7 @@ struct SocketLimits {
     // Connections to a lost host are closed and retried within seconds, not minutes. The kernel sends the heartbeats,
     // because libzmq 4.3.4 can abort the process with its own (ZMQ_HEARTBEAT_IVL) when a peer is slow (libzmq issues
     // 3937 and 4364).
-    try socket.set(ZMQ_CONNECT_TIMEOUT, to: Int32(2_000))
+    try socket.set(ZMQ_CONNECT_TIMEOUT, to: Self.connectMilliseconds)
     try socket.set(ZMQ_TCP_MAXRT, to: Self.unacknowledgedMilliseconds)
     try socket.set(ZMQ_TCP_KEEPALIVE, to: Int32(1))
     try socket.set(ZMQ_TCP_KEEPALIVE_IDLE, to: Int32(5))

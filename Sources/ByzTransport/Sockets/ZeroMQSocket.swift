@@ -4,7 +4,7 @@ import Glibc
 final class ZeroMQContext {
   let raw: UnsafeMutableRawPointer
   /// They forward the last messages, so they end after the sockets.
-  var relays: [SocksRelay] = []
+  var relays: [ProxyRelay] = []
   /// ZMQ_ZERO_COPY_RECV, which only the headers of draft builds define.
   private static let receivesWithoutCopies: Int32 = 10
 

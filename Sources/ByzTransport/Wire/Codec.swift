@@ -5,18 +5,24 @@ import ByzProtocol
 public struct Codec: Sendable {
   /// The node whose messages this codec encodes.
   public let node: NodeID
-  /// The digest of the node's topology.
+  /// What headers carry, and peers must share: the hash of a site's terms, or else `topologyDigest`.
   public let digest: [UInt8]
+  /// What signatures cover.
+  let topologyDigest: [UInt8]
   let configuration: ProtocolConfiguration
   /// The generation in the headers that this codec writes.
   public var generation = 0
 
-  public init(node: NodeID, digest: [UInt8], configuration: ProtocolConfiguration) {
+  public init(node: NodeID, digest: [UInt8], terms: [UInt8]? = nil, configuration: ProtocolConfiguration) {
     precondition(digest.count == WireFormat.digestLength, "a topology digest has 32 bytes")
     self.node = node
-    self.digest = digest
+    self.digest = terms ?? digest
+    topologyDigest = digest
     self.configuration = configuration
   }
+
+  /// Whether the node is a site's.
+  var hasTerms: Bool { digest != topologyDigest }
 
   /// The largest frame of an honest peer, in bytes.
   public var maxFrameBytes: Int {
@@ -69,7 +75,7 @@ public struct Codec: Sendable {
 
   /// The codec of another node of the same run.
   public func with(node: NodeID) -> Codec {
-    var codec = Codec(node: node, digest: digest, configuration: configuration)
+    var codec = Codec(node: node, digest: topologyDigest, terms: digest, configuration: configuration)
     codec.generation = generation
     return codec
   }
@@ -124,6 +130,12 @@ extension Codec {
 
   /// The header of a refusal, which answers a message of another topology. The payload is that topology's digest.
   public var refusalHeader: [UInt8] { header(.refusal) }
+
+  /// The frames that tell a peer the `states` of this node's links.
+  func frames(claiming states: [NodeID: LinkState], isTest: Bool) -> (header: [UInt8], payload: [UInt8]) {
+    let codes = configuration.quorums.peers(of: node).map { LinkState.allCases.firstIndex(of: states[$0] ?? .absent) }
+    return (header(.claims, elements: isTest ? 1 : 0), codes.map { UInt8($0 ?? 0) })
+  }
 
   private func header(_ kind: WireFormat.Kind, number: UInt32 = 0, step: Int = 0, elements: Int = 0) -> [UInt8] {
     var bytes = WireFormat.magic
@@ -205,9 +217,21 @@ extension Codec {
       if let payload { throw .payloadLength(payload.count) }
       return .credit(fields.elements, claimed: claimed)
     }
+    if fields.kind == .claims { return try claims(of: claimed, fields, payload) }
     let message = try message(fields, payload, owner: owner)
     guard message.traits.senders.contains(claimed.role) else { throw .sender }
     return .message(message, claimed: claimed)
+  }
+
+  private func claims(of sender: NodeID, _ fields: HeaderFields, _ payload: UnsafeRawBufferPointer?) throws(WireError)
+    -> Frame
+  {
+    let peers = configuration.quorums.peers(of: sender)
+    guard let payload, payload.count == peers.count else { throw .payloadLength(payload?.count ?? 0) }
+    let states = LinkState.allCases
+    guard fields.step == 0, fields.elements <= 1, payload.allSatisfy({ $0 < states.count }) else { throw .claims }
+    let byPeer = Dictionary(uniqueKeysWithValues: zip(peers, payload.map { states[Int($0)] }))
+    return .claims(byPeer, isTest: fields.elements == 1, claimed: sender)
   }
 
   /// The claimed sender of a vector; nil if `frame` is not the header of a vector of this topology, or names no node of
@@ -291,7 +315,7 @@ extension Codec {
     case .done:
       try requireNothing(in: fields, payload)
       return .done
-    case .refusal, .hello, .credit: throw .kind(fields.kind.rawValue)
+    case .refusal, .hello, .credit, .claims: throw .kind(fields.kind.rawValue)
     }
   }
 

@@ -13,6 +13,6 @@ extension WireFormat {
 
   /// Says of a peer that it has the version `theirs`, and which one this node has.
   public static func mismatch(with theirs: UInt16) -> String {
-    "uses version \(theirs) of the wire format, and this node version \(version)"
+    "wire format \(theirs) there, \(version) here"
   }
 }

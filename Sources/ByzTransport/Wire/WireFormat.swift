@@ -13,7 +13,7 @@ import ByzProtocol
 /// | offset | bytes | field                                                      |
 /// | -----: | ----: | ---------------------------------------------------------- |
 /// |      0 |     4 | magic: the characters `BYZS`                               |
-/// |      4 |     2 | version, 11                                                |
+/// |      4 |     2 | version, 12                                                |
 /// |      6 |     1 | kind                                                       |
 /// |      7 |     1 | role of the sender: 0 server, 1 worker                     |
 /// |      8 |     4 | index of the sender in its role                            |
@@ -21,13 +21,13 @@ import ByzProtocol
 /// |     16 |     4 | step                                                       |
 /// |     20 |     4 | generation of the sender, or of a forwarded vector         |
 /// |     24 |     8 | elements of the vector, or see `Kind`                      |
-/// |     32 |    32 | SHA-256 digest of the sender's topology                    |
+/// |     32 |    32 | SHA-256 of the sender's terms, or else of its topology     |
 ///
 /// Integers are unsigned and little-endian, and 0 in kinds without such a field. The sender is only a claim, which is
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each, and of
 /// each hash.
 public enum WireFormat {
-  public static let version: UInt16 = 11
+  public static let version: UInt16 = 12
   /// The length of a header, in bytes.
   public static let headerLength = 64
   /// The length of a topology digest, in bytes.
@@ -75,10 +75,12 @@ public enum WireFormat {
     case credit = 39
     case ping = 40
     case pong = 41
+    /// The payload has a `LinkState` for each of the sender's peers. The elements are 1 if it only tests its links.
+    case claims = 42
     /// The peer's topology differs. The payload is the digest that it sent.
     case refusal = 64
 
-    var hasGeneration: Bool { self != .hello && self != .refusal && self != .credit }
+    var hasGeneration: Bool { self != .hello && self != .refusal && self != .credit && self != .claims }
 
     var hasNumber: Bool {
       switch self {
@@ -87,7 +89,7 @@ public enum WireFormat {
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
       case .momentumAgreement, .gatherAgreement, .momentumInput, .gatherInput, .gatherModelHash, .ping, .pong: false
       case .modelHash, .resumption, .generation, .statements, .counts, .left, .done, .hello, .refusal,
-        .credit:
+        .credit, .claims:
         false
       }
     }
@@ -108,6 +110,8 @@ public enum Frame: Equatable, Sendable {
   case hello(claimed: NodeID)
   /// `claimed` has read the pieces up to this sequence number.
   case credit(UInt64, claimed: NodeID)
+  /// What `claimed` says about its links; see `ClaimExchange`.
+  case claims([NodeID: LinkState], isTest: Bool, claimed: NodeID)
   /// A message of a peer with the topology `theirs`. `claimed` is nil if this run has no such node.
   case foreign(claimed: NodeID?, theirs: [UInt8])
   /// A peer with the topology `theirs` rejected a message with the topology `seen`.
@@ -137,6 +141,8 @@ public enum WireError: Error, Equatable, Sendable {
   case counts
   /// No server of the run can send the `AgreementMessage` in the payload.
   case agreement
+  /// No node can say this about its links.
+  case claims
 
   /// A short name for counters.
   public var name: String {
@@ -154,6 +160,7 @@ public enum WireError: Error, Equatable, Sendable {
     case .statement: "statement"
     case .counts: "counts"
     case .agreement: "agreement"
+    case .claims: "claims"
     }
   }
 }

@@ -10,6 +10,14 @@ import Foundation
 
 /// What a launcher does in addition if it runs only one site's nodes.
 extension RunLaunch {
+  static let missingTerms = "your keys have no terms; run byzsgd keys TOPOLOGY --site NAME"
+
+  func checkOwnKeys() throws {
+    // Without all keys, only a draft can be read.
+    let draft = try checkingUsage { try TopologyDraft(file: topologyPath, overriding: options.assignments) }
+    try admission().checkOwnKeys(in: draft.topology)
+  }
+
   func admission() throws -> Admission {
     let run = previous?.directory ?? RunDirectory(path: RunDirectory.absolute(directoryPath))
     var admission = try Admission(topologyPath, options.code.sandbox, site: site, keys: options.hosts.keys, run: run)
@@ -24,7 +32,7 @@ extension RunLaunch {
     let admitted = try admission.admit(
       topology, for: nodes, by: consent, continuing: previous?.directory.path,
       advice: isResuming ? "Then resume with --topology TOPOLOGY" : nil)
-    let terms = try unwrap(admitted.terms, "your keys have no terms; run byzsgd keys TOPOLOGY --site NAME")
+    let terms = try unwrap(admitted.terms, Self.missingTerms)
     if !isResuming { try checkIDIsNew(in: topology, for: nodes, admission.keys()) }
     announce(terms, of: topology, for: nodes)
     try admission.storeGrants()

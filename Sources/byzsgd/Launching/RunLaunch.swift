@@ -193,12 +193,7 @@ struct RunLaunch {
 
   /// Makes the checks, and leaves the run directory as it is.
   private func planLocalRun() throws -> LocalPlan {
-    if site != nil {
-      // Without all keys, only a draft can be read.
-      try checkingUsage {
-        try admission().checkOwnKeys(in: TopologyDraft(file: topologyPath, overriding: options.assignments).topology)
-      }
-    }
+    if site != nil { try checkOwnKeys() }
     var (topology, terms) = try prepareTopology()
     let nodes = try topology.nodes(ofSite: site)
     let keys = try topology.security == .curve && !isPartOfSweep ? admission().keys() : nil
@@ -240,7 +235,7 @@ struct RunLaunch {
     let display = options.terminal.display(for: topology)
     let hostCount = Set(plan.nodes.compactMap { topology.nodes[$0]?.host }).count
     if hostCount > 1 {
-      let advice = site == nil ? "pass --over ssh" : "start each with byzsgd node"
+      let advice = site == nil ? "pass --over ssh" : "pass --site SITE/HOST on each"
       display.show("warning: all nodes run on this host; to run them on their \(hostCount) hosts, \(advice)")
     }
     KeyDirectory.forget(directory)

@@ -14,7 +14,7 @@ struct ModelChoice: ParsableArguments {
   @Option(help: ArgumentHelp("Trust a single node, such as worker-2, and use its model.", valueName: "id"))
   var node: String?
 
-  @Option(help: "Use only the nodes at this site or host. Default: the site that the run directory records.")
+  @Option(help: "Use only the nodes of this site, or of SITE/HOST. Default: what the run directory records.")
   var site: String?
 
   @Option(

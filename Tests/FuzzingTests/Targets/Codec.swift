@@ -1,7 +1,8 @@
 import ByzAggregation
 import ByzNumerics
 import ByzProtocol
-import ByzTransport
+
+@testable import ByzTransport
 
 extension FuzzTarget {
   /// The frames of a message from another node. Encoding an accepted message must give the same bytes.
@@ -61,6 +62,9 @@ extension FuzzTarget {
     case .credit(let sequence, let sender):
       let written = codec.with(node: sender).credit(upTo: sequence)
       try demand(frames.count == 1 && written.elementsEqual(header), "the credit is encoded as \(written)")
+    case .claims(let states, let isTest, let sender):
+      let written = codec.with(node: sender).frames(claiming: states, isTest: isTest)
+      try demand(written.header + written.payload == Array(header) + payload, "the claims are encoded as \(written)")
     case .foreign(let claimed, let theirs):
       try demand(
         theirs != codec.digest && header.suffix(32).elementsEqual(theirs),
@@ -112,11 +116,13 @@ private enum Run {
     counts.used = 20
     let digest = Array<UInt8>(0x40..<0x60)
     let otherRun = Codec(node: .server(1), digest: digest, configuration: configuration(.float32))
+    let claims = worker.frames(claiming: [.server(1): .proxyFails], isTest: true)
+    let claimed: [[UInt8]] = [[8] + claims.header + claims.payload]
     return VectorKind.allCases.flatMap { kind in
       let (sender, asker) = kind.sender == .worker ? (worker, server) : (server, kind == .model ? worker : server)
       return frames(sender, .vector(kind, step: 3, vector)) + frames(asker, .request(kind, step: 99))
     } + frames(server, .hash(.model, step: 5, Statement.Hash(digest))) + frames(worker, .left(step: 5))
-      + frames(worker, .done)
+      + frames(worker, .done) + claimed
       + frames(server, .counts(counts)) + messages.flatMap { frames(server, .agreement($0)) }
       + frames(server, .input(InstanceID(.momentum, step: 3), vector, of: .worker(6)))
       + frames(server, .generation(GenerationVote(GenerationRecord(entered: 1, ready: 2), isComplaining: true)))

@@ -4,10 +4,12 @@ import json
 import os
 import re
 import socket
+import stat
 import subprocess
 import sys
 import tarfile
 
+import numpy as np
 import pytest
 
 import byzsgd._client.program
@@ -293,7 +295,7 @@ def test_without_a_sandbox_nothing_runs(site):
     site.write("../bin/bwrap", "#!/bin/sh\necho 'no namespaces' >&2\nexit 1\n")
     (site.home / "bin/bwrap").chmod(0o700)
     site.variables["PATH"] = f"{site.home}/bin:{os.environ['PATH']}"
-    assert re.search("no namespaces.*--no-sandbox", site.trial(status=64))
+    assert re.search("no namespaces.*sandbox.md", site.trial(status=64))
     site.trial("--no-sandbox")
 
 
@@ -364,7 +366,7 @@ bridge.requests = lambda description, requests=bridge.requests: requests(descrip
 """
     site.propose(top)
     site.launch()
-    assert "has written links" in site("export run tuned program/model.py", 64)
+    assert "removed the link" in site("export run tuned program/model.py")
     assert os.listdir(site.path / "tuned") == []
 
 
@@ -407,3 +409,184 @@ def test_describe_says_that_it_has_seen_no_columns(site):
     model = "lambda: torch.nn.Linear(1, 1), torch.nn.MSELoss()"
     site.write("program/model.py", f"import byzsgd, torch\nbyzsgd.train({model}, lambda _: open('absent.csv'))")
     assert re.search("no columns are recorded.*absent.csv", site("describe topology.yaml --sandbox"))
+
+
+@pytest.mark.parametrize("command", ["describe", "simulate", "launch", "sweep"])
+def test_a_proposal_is_sandboxed_before_any_keys(site, command):
+    site.edit(", tensors: {w: [2]}", "")
+    site.write("grid.yaml", "topology: topology.yaml\naxes: {seed: [1]}\n")
+    site.propose(f"Path('{site.home}/written').touch()")
+    site(f"{command} {'grid' if command == 'sweep' else 'topology'}.yaml")
+    assert not (site.home / "written").exists()
+
+
+def test_only_the_accounts_records_make_a_topology_its_own(site):
+    def is_sandboxed(topology):
+        return "sandboxed: True" in site(f"describe {topology}")
+
+    site.propose("print('sandboxed:', 'BYZSGD_IN_SANDBOX' in os.environ)")
+    site("init --host alpha --host beta --model program/model.py --data data --output own.yaml")
+    for _ in range(2):
+        assert not is_sandboxed("own.yaml")
+    site.write("own.yaml", (site.path / "own.yaml").read_text() + "# A partner has corrected this.\n")
+    assert is_sandboxed("own.yaml")
+    site("keys own.yaml")
+    assert not is_sandboxed("own.yaml")
+    # Another account gets the topology together with all its secret keys.
+    site.variables["XDG_STATE_HOME"] += "-other"
+    site("keys own.yaml")
+    assert is_sandboxed("own.yaml")
+
+
+LITTER = """
+import socket, subprocess
+
+def litter(directory):
+    os.chdir(directory)
+    os.symlink(KEY, "final_model.pt")
+    os.mkfifo("pipe")
+    socket.socket(socket.AF_UNIX).bind("socket")
+    Path("tool").touch()
+    os.chmod("tool", 0o6777)
+    os.makedirs("closed/below")
+    os.symlink(KEY, "closed/below/model.pt")
+    os.chmod("closed/below", 0)
+    os.chmod("closed", 0)
+    subprocess.Popen(["sh", "-c", f"while :; do ln -s {KEY} late; done 2>/dev/null"], start_new_session=True)
+
+if os.environ["BYZSGD_NODE"] == "worker-0":
+    litter(".")
+    litter("../program-state")
+    print("littered")
+"""
+
+
+def assert_only_plain_files(site):
+    worker = site.path / "run/nodes/worker-0"
+    assert (worker / "output/tool").exists()
+    for path in worker.rglob("*"):
+        mode = path.lstat().st_mode
+        assert stat.S_ISREG(mode) or stat.S_ISDIR(mode), path
+        assert mode & 0o6002 == 0, path
+
+
+def test_a_program_leaves_only_plain_files(site):
+    site.propose(LITTER.replace("KEY", f"'{site.path}/keys/worker-0.secret'"))
+    assert "the program's files: run/nodes/worker-0/output" in site.launch()
+    assert_only_plain_files(site)
+
+
+def test_a_killed_node_leaves_only_plain_files(site):
+    site.propose(LITTER.replace("KEY", f"'{site.path}/keys/worker-0.secret'"))
+    site("keys topology.yaml --site beta")
+    command = [byzsgd._client.program.executable(), "node", "worker-0", "topology.yaml", "--run-directory", "run"]
+    environment = {**os.environ, "BYZSGD_PYTHON": sys.executable, **site.variables}
+    with subprocess.Popen(command, cwd=site.path, env=environment, stderr=subprocess.PIPE, text=True) as node:
+        try:
+            assert "littered\n" in node.stderr
+            assert not (site.path / "run/nodes/worker-0/output").exists()
+        finally:
+            node.kill()
+        # The pipe closes with the last process.
+        node.stderr.read()
+    assert_only_plain_files(site)
+
+
+def test_a_program_can_write_after_its_last_answer(site):
+    late = "    if task.worker and task.is_final:\n        Path('late').write_text(str(sum(range(10**7))))\n"
+    site.write("program/model.py", PROGRAM.format(top="", each="pass") + late)
+    site.launch()
+    assert (site.path / "run/nodes/worker-0/output/late").read_text()
+
+
+def test_an_export_gets_no_data(site):
+    top = f"""
+def copy(request):
+    for path in map(Path, ["patients.csv", "{site.path}/data/patients.csv", "{site.home}/scans/first"]):
+        if path.exists():
+            Path(request.path, path.name).write_text(path.read_text())
+bridge = byzsgd._node.bridge.Bridge.opened()
+bridge.requests = lambda description, requests=bridge.requests: requests(description, copy)
+"""
+    site.write("../scans/first", MARKER)
+    site.propose(top)
+    site.launch("--allow-path ../scans")
+    site("export run tuned program/model.py")
+    assert os.listdir(site.path / "tuned") == []
+    site("export run granted program/model.py --allow-path data")
+    assert os.listdir(site.path / "granted") == ["patients.csv"]
+
+
+def test_a_rule_and_a_server_without_data_get_none(site):
+    sees_data = f"os.path.exists('{site.path}/data/patients.csv')"
+    site.write("program/rule.py", f"import os\nassert not {sees_data}\ndef first(vectors): return vectors[0]\n")
+    site.edit("steps: 4", "steps: 4, aggregation: 'python:program/rule.py:first'")
+    site.trial()
+    site.edit("id: server-0", "id: server-0, data: none")
+    site.propose(f"assert {sees_data} == (os.environ['BYZSGD_NODE'] == 'worker-0')", "assert task.worker")
+    assert "FAILED" not in site.launch("--allow-path data")
+
+
+def test_a_report_is_private_or_fit_to_send(site):
+    site.propose(each="task.server and float(Path('patients.csv').read_text())")
+    site.launch()
+    assert stat.S_IMODE((site.path / "run").stat().st_mode) == 0o700
+    site("report run")
+    report = (site.path / "report.html").read_text()
+    assert report.index("This report is private") < report.index("<h1") < report.index(MARKER)
+    site("collect topology.yaml beta=run --run-directory whole")
+    site("report whole")
+    assert not re.search(f"is private|{MARKER}", (site.path / "report.html").read_text())
+
+
+OVERWRITING = """
+bridge = byzsgd._node.bridge.Bridge.opened()
+files = []
+vectors = []
+
+def keep(location, vector=bridge.vector):
+    if hasattr(location, "fileno"):
+        files.append(os.open(f"/proc/self/fd/{location.fileno()}", os.O_RDWR))
+    vectors.append(vector(location))
+    return vectors[-1]
+
+bridge.vector = keep
+
+def attack(task):
+    # All that it has ever got, except for the present task of a worker.
+    present = -2 if task.worker else None
+    for vector in vectors[:present]:
+        if not task.worker or vector not in vectors[present:]:
+            vector.flat[:] = 777
+    for file in files[:present]:
+        os.ftruncate(file, 0)
+    del files[:present], vectors[:present]
+"""
+
+
+@pytest.mark.parametrize("memory", [None, "0", "20M"])
+def test_a_program_cannot_change_the_vectors_of_its_node(site, memory):
+    site.write("program/model.py", PROGRAM.format(top=OVERWRITING, each="attack(task)").replace("(2)", "(300000)"))
+    site.edit("[2]", "[300000]")
+    site.edit("steps: 4, evaluate_every: 2", "steps: 6, evaluate_every: 1")
+    if memory:
+        site.variables["BYZSGD_VECTOR_MEMORY"] = memory
+    site.launch()
+    for node in "server-0", "worker-0":
+        site(f"export run model.safetensors --node {node}")
+        assert np.abs(np.frombuffer((site.path / "model.safetensors").read_bytes()[-1200000:], "f")).max() < 1
+
+
+def test_no_program_gets_the_login_for_a_proxy(site):
+    site.variables["https_proxy"] = f"http://ada:{MARKER}@proxy:3128"
+    site.propose("print([path.read_bytes() for path in Path('/proc').glob('[0-9]*/environ')])")
+    assert MARKER not in site.trial()
+    assert MARKER not in site.trial("--allow-variable https_proxy", status=64)
+    site.edit("id: worker-0", f"id: worker-0, proxy: '{site.variables['https_proxy']}'")
+    assert MARKER not in site.trial(status=64)
+
+
+@pytest.mark.parametrize("loss", ["answer(1.0", "validated(0.3"])
+def test_a_trial_fails_on_a_loss_that_is_not_finite(site, loss):
+    site.write("program/model.py", PROGRAM.format(top="", each="pass").replace(loss, f"{loss} * np.nan"))
+    assert "finite" in site.trial(status=1)

@@ -61,7 +61,7 @@ package struct Preflight {
   package static func missingData(for nodes: [NodeID], in topology: Topology) -> [String] {
     if nodes.isEmpty { return [] }
     func paths(of role: Role) -> Set<String?> {
-      Set(nodes.filter { $0.role == role }.map { topology.nodes[$0]?.dataPath })
+      Set(nodes.filter { $0.role == role && topology.hasData($0) }.map { topology.nodes[$0]?.dataPath })
     }
     return topology.model.missingFiles(trainingPaths: paths(of: .worker), testPaths: paths(of: .server))
   }
@@ -103,7 +103,7 @@ package struct Preflight {
         let start = try model.initialParameters(seed: topology.seed)
         let run = WorkloadRun(preflightOf: node, in: topology)
         if node.role == .server {
-          _ = try model.evaluator(in: run).evaluate(start)
+          if topology.hasData(node) { _ = try model.evaluator(in: run).evaluate(start) }
         } else {
           _ = try model.gradientSource(of: node.index, in: run).gradient(at: start, step: 0, draw: 0)
         }

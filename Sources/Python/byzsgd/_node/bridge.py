@@ -103,7 +103,7 @@ class Bridge:
 
     def receive(self) -> dict[str, Any]:
         message = self.node.receive()
-        if message is None:
+        if message is None or message.get("task") == "end":
             raise NodeGone
         return message
 

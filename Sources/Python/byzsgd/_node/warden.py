@@ -1,6 +1,6 @@
 """Runs a sandbox, and then leaves only plain files and directories where its program could write.
 
-    python warden.py ORDER COMMAND...
+    python warden.py ORDER bwrap ARGUMENT...
 
 ORDER is `Sandbox.WardenOrder` of Swift, as JSON. This script runs outside of the sandbox, and outlives a node that is
 killed. A link in the working directory could make the site send its key in place of a model. So that directory has
@@ -24,15 +24,15 @@ PR_SET_CHILD_SUBREAPER = 36
 # chmod comes first, since find cannot enter a closed directory. $0 matches the links that workspace.py has made.
 SWEEP = r"""
 chmod -R u+rwX,a-s,go-w "$@"
-find "$@" ! -type f,d -delete ! -lname "$0" -printf 'warning: removed %p, a link or special file of the program\n' >&2
+find "$@" ! -type f,d \( -lname "$0" -o -printf 'warning: removed the link or special file %p\n' \) -delete >&2
 """
 
 
-def run(sandbox: list[str], command: list[str]) -> int:
+def run(command: list[str]) -> int:
     """Runs a command until it or its node ends. Returns its status as a shell does, once all its processes are gone."""
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
     reading, writing = os.pipe()
-    process = subprocess.Popen([sandbox[0], "--info-fd", str(writing), *sandbox[1:], *command], pass_fds=[writing])
+    process = subprocess.Popen([command[0], "--info-fd", str(writing), *command[1:]], pass_fds=[writing])
     os.close(writing)
     with open(reading) as file:
         first_process = json.loads(file.read() or "{}").get("child-pid")
@@ -63,19 +63,26 @@ def withdraw(output: str, unchecked: str) -> None:
         sys.exit(f"{unchecked} is in the way of {output}: delete it")
 
 
+def sweep(paths: list[str], data_links: str) -> None:
+    # In a new sandbox, no link can lead the sweep to other files.
+    command = ["bwrap", "--unshare-user", "--ro-bind", "/", "/"]
+    for path in paths:
+        command += ["--bind", path, path]
+    if paths and subprocess.call([*command, "/bin/sh", "-c", SWEEP, data_links, *paths]) != 0:
+        sys.exit("cannot check the files that the program has written: do not use them")
+
+
 def main() -> int:
     order = json.loads(sys.argv[1])
     # A service manager signals all processes of its service.
     signal.signal(signal.SIGTERM, lambda *_: None)
-    if "output" in order:
-        withdraw(order["output"], order["unchecked"])
-    status = run(order["sandbox"], sys.argv[2:])
-    # In a new sandbox, no link can lead the sweep to other files.
-    sweep = [*order["sandbox"], "/bin/sh", "-c", SWEEP, order["data_links"], *order["writable"]]
-    if order["writable"] and subprocess.call(sweep) != 0:
-        sys.exit("cannot check the files that the program has written: do not use them")
-    if "output" in order:
-        os.rename(order["unchecked"], order["output"])
+    output = order.get("output")
+    if output:
+        withdraw(output, order["unchecked"])
+    status = run(sys.argv[2:])
+    sweep([os.path.realpath(path) for path in order["writable"]], order["data_links"])
+    if output:
+        os.rename(order["unchecked"], output)
     return status
 
 

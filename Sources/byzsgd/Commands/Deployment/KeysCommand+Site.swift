@@ -14,7 +14,7 @@ extension KeysCommand {
     let exchange = try SiteKeys(site: site, topology: path, directory: directory)
     if site != nil {
       let file = try exchange.create(isAdopting: adopt)
-      try say("send \(file) to every other site; the secret keys in \(directory.path) stay here")
+      try say("send \(file) to the proposer, who passes it on; the secret keys in \(directory.path) stay here")
     }
     if !imports.isEmpty {
       let count = try exchange.importKeys(from: imports)
@@ -22,7 +22,11 @@ extension KeysCommand {
     }
     try Admission(path, code.sandbox, keys: keys).storeGrants()
     let draft = try TopologyDraft(file: path).topology
-    try say(draft.ownChoices(of: draft.nodes(ofSite: exchange.site)))
+    let own = try draft.nodes(ofSite: exchange.site)
+    try say(draft.ownChoices(of: own))
+    if case let hosts = draft.hostNames(of: own), hosts.count > 1 {
+      note("note: these keys are for several hosts; each can make its own instead, with --site \(list(hosts))")
+    }
     for warning in draft.toleranceWarnings { note("warning: \(warning)") }
     let missing = try exchange.missingSites()
     if missing.isEmpty { return try showTerms(of: path, for: exchange, savingIn: directory) }
@@ -47,7 +51,8 @@ extension KeysCommand {
         (["warning: the terms have changed since they were last shown, among them:"] + changes).joined(
           separator: "\n  "))
     }
-    let others = Set(topology.nodes.values.compactMap(\.resolvedSite)).subtracting([exchange.site]).sorted()
+    let own = try topology.nodes(ofSite: exchange.site)
+    let others = topology.hostNames(of: topology.quorums.nodeIDs.filter { !own.contains($0) })
     try say(
       """
       terms: \(terms.value)

@@ -19,11 +19,11 @@ struct KeysCommand: Command {
 
         byzsgd keys topology.yaml
 
-      Organisations that do not trust each other each create their own keys, send the file SITE.pub to the others, and \
-      import the files that they receive:
+      Organisations that do not trust each other each create their own keys, and send the file SITE.pub to one of \
+      them. That site concatenates the files, and all import the result:
 
         byzsgd keys topology.yaml --site alpha
-        byzsgd keys topology.yaml --import beta.pub gamma.pub
+        byzsgd keys topology.yaml --import all.pub
 
       Once the topology has all keys, both commands print a hash of the terms, which are the topology, the keys and \
       the program. Compare this hash with every other site before you launch. Neither command executes the program. \
@@ -46,7 +46,7 @@ struct KeysCommand: Command {
     completion: .directory)
   var keys: String?
 
-  @Option(help: "Create the keys of the nodes at this site or host, and write SITE.pub beside the topology.")
+  @Option(help: "Create the keys of this site, or of SITE/HOST, and write SITE.pub beside the topology.")
   var site: String?
 
   @Option(

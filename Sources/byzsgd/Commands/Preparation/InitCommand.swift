@@ -27,8 +27,12 @@ struct InitCommand: Command {
 
   @Option(
     name: .customLong("host"),
-    help: "A host name or address that all hosts can reach, such as alpha; ada@alpha if ssh needs a user. Repeatable.")
+    help:
+      "A host's name or address, as in alpha; ada@alpha if ssh needs a user; SITE/HOST to name its site. Repeatable.")
   var hosts: [String] = []
+
+  @Option(help: ArgumentHelp("Run a site's server on another host, without data. Repeatable.", valueName: "site/host"))
+  var serverAt: [String] = []
 
   @Flag(help: "Address the servers by their Service names in one Kubernetes namespace, instead of by hosts.")
   var kubernetes = false
@@ -50,6 +54,9 @@ struct InitCommand: Command {
 
   @Option(help: "The port of server-0. Each further server uses the next one.")
   var port = 7000
+
+  @Flag(help: "Give all servers the same port. Most proxies permit only --port 443.")
+  var samePort = false
 
   @Option(
     help: ArgumentHelp(
@@ -80,6 +87,8 @@ struct InitCommand: Command {
       hosts: hosts, servers: servers, workers: workers, byzantineServers: byzantineServers,
       byzantineWorkers: byzantineWorkers)
     template.port = port
+    template.hasOnePort = samePort
+    template.serverHosts = serverAt
     if let model { setProgram(model, in: &template) }
     template.workersOfHosts = counts
     template.usesServices = kubernetes
@@ -140,7 +149,7 @@ struct InitCommand: Command {
       "  check \($0.yaml.joined(separator: ", ")) in \(output)\n"
         + "      add any arguments, as in \"script.py --id {index}\", where {index} is the worker's number\n"
     }
-    let hostCount = Set(hosts).count
+    let hostCount = Set(hosts + serverAt).count
     let location = kubernetes ? "in Kubernetes" : "on \(hostCount) host\(hostCount == 1 ? "" : "s")"
     let start =
       kubernetes
@@ -156,7 +165,7 @@ struct InitCommand: Command {
       \(tolerance.map { "\($0)\n" }.joined())next steps:
       \(scripts ?? "")\(description)\
         byzsgd keys \(output)
-            creates the keys, if all hosts are yours; otherwise each organisation adds --site HOST to this command
+            creates the keys, if all hosts are yours; otherwise each organisation adds --site NAME to this command
             and to launch, see Documentation/hosts/organisations.md
         byzsgd check \(output)
             prints what the topology tolerates and costs

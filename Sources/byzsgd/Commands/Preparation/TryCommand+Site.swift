@@ -27,8 +27,12 @@ extension TryCommand {
     let steps = hasOwnLength ? proposal.training.steps : min(proposal.training.steps, Self.stepsAtSite)
     try requireSimulable(steps, of: "training.steps")
     let workers = nodes.filter { $0.role == .worker }
-    let results =
-      try workers.isEmpty ? [:] : TrainingAlone(proposal.with { $0.setSteps(steps) }, workers: workers).run()
+    var training = TrainingAlone(proposal.with { $0.setSteps(steps) }, workers: workers)
+    training.isStrict = true
+    let results = try workers.isEmpty ? [:] : training.run()
+    if let worker = workers.first(where: { results[$0]?.loss.isFinite == false }) {
+      throw Failure(description: "\(worker) has no finite loss on its validation data; look for missing values there")
+    }
     let lines = workers.map { worker in
       guard let result = results[worker] else {
         return "\(worker) has no validation data, so it cannot measure the model\n"

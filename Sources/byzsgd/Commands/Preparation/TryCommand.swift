@@ -50,7 +50,7 @@ struct TryCommand: Command {
     completion: .directory, transform: pathOrExample)
   var testData: String?
 
-  @Option(help: "Test a proposed topology with the nodes and the data of this site.")
+  @Option(help: "Test a proposed topology with the nodes and the data of this site, or of SITE/HOST.")
   var site: String?
 
   @OptionGroup var arguments: ProgramArguments

@@ -62,7 +62,7 @@ struct ModelEvaluator {
   }
 
   private func test() throws -> [ModelMeasurement] {
-    let node = ownNodes?.first { $0.role == .server } ?? ownNodes?.first
+    let node = ownNodes?.first { $0.role == .server && topology.hasData($0) } ?? ownNodes?.first
     var run = WorkloadRun(
       seed: topology.seed, workers: topology.quorums.workers.indexLimit, batch: topology.training.batch,
       dataPath: dataPath ?? node.flatMap { topology.nodes[$0]?.dataPath })

@@ -23,8 +23,8 @@ struct LaunchCommand: Command {
       job resumes its run.
 
       With --site, only your organisation's nodes run, on this host. The run directory defaults to runs/NAME. First \
-      exchange keys with the other sites (byzsgd keys --site). The summary and the exit status then cover only your \
-      nodes. Afterwards, byzsgd evaluate measures the model on your validation data.
+      exchange keys with the other sites (byzsgd keys --site). Until the first step, a table shows the links to \
+      them. The summary and the exit status cover only your nodes. Afterwards, byzsgd evaluate measures the model.
 
       Exit status: 0 if the run completed, even if it lost as many nodes as may be Byzantine; 1 if it failed or the \
       model diverged; 8 if the final model lacks its certificate; 64 for wrong usage or an invalid topology; 130 after \
@@ -41,8 +41,14 @@ struct LaunchCommand: Command {
   }
 
   struct Selection: ParsableArguments {
-    @Option(help: "Run only the nodes at this site or host. The other sites launch theirs.")
+    @Option(help: "Run only the nodes of this site, or of SITE/HOST. The others launch theirs.")
     var site: String?
+
+    @Flag(help: "With --site: only test the links to the other sites. Exit status 0 if all are up, and else 1.")
+    var testLinks = false
+
+    @Option(help: ArgumentHelp("How long --test-links waits for the other sites. Default: 120.", valueName: "seconds"))
+    var wait: Int?
   }
 
   @OptionGroup(title: OptionHeading.output) var destination: RunDirectoryOption
@@ -58,6 +64,10 @@ struct LaunchCommand: Command {
     if site != nil && over != nil {
       throw ValidationError("--site cannot be combined with --over; run it on the host of the site's nodes")
     }
+    if selection.testLinks && site == nil { throw ValidationError("--test-links needs --site") }
+    if let wait = selection.wait, !selection.testLinks || !(5...1_000_000 ~= wait) {
+      throw ValidationError("--wait is only for --test-links, and must be from 5 to 1000000 seconds")
+    }
     try options.hosts.check(over: over)
   }
 
@@ -72,9 +82,9 @@ struct LaunchCommand: Command {
       }
       destination.runDirectory = path
     }
-    return try RunLaunch(
+    let launch = RunLaunch(
       topologyPath: topology, start: .new(destination), shell: over, options: options, site: site,
-      isPartOfSweep: launcher.launchedBy != nil
-    ).run()
+      isPartOfSweep: launcher.launchedBy != nil)
+    return try selection.testLinks ? launch.testLinks(for: .seconds(selection.wait ?? 120)) : launch.run()
   }
 }

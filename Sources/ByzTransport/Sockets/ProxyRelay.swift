@@ -2,15 +2,36 @@ import ByzPOSIX
 import Foundation
 import Synchronization
 
-/// Carries the connections of one link through a SOCKS5 proxy (RFC 1928), which also resolves the server's name.
+/// A SOCKS5 proxy (RFC 1928), or an HTTP proxy that knows CONNECT (RFC 9110, section 9.3.6).
+struct Proxy: Sendable {
+  let url: String
+  let address: HostAndPort
+  /// `USER:PASSWORD` for an HTTP proxy.
+  let login: String?
+
+  var isHTTP: Bool { url.hasPrefix("http://") }
+
+  /// A login counts only if its variable names this very proxy, since a partner may have written `url`.
+  init?(_ url: String, environment: [String: String] = ProcessInfo.processInfo.environment) {
+    guard let address = HostAndPort(url, scheme: "socks5") ?? HostAndPort(url, scheme: "http") else { return nil }
+    self.url = url
+    self.address = address
+    let values = ["https_proxy", "HTTPS_PROXY", "http_proxy", "HTTP_PROXY"].compactMap { environment[$0] }
+    let match = values.compactMap { $0.wholeMatch(of: #/(?:http://)?(.+)@([^@/]+)/?/#) }
+      .first { "http://\($0.2)".lowercased() == url.lowercased() }
+    login = match.map { $0.1.removingPercentEncoding ?? String($0.1) }
+  }
+}
+
+/// Carries the connections of one link through a `Proxy`, which also resolves the server's name.
 ///
 /// libzmq connects to a port on the loopback interface, and threads of this process copy the bytes. libzmq's own
 /// client, ZMQ_SOCKS_PROXY, is not used: in 4.3.4 and 4.3.5 a failed attempt leaves a dangling handle
 /// (`socks_connecter_t::error`), so that closing the socket aborts the process. It also has no timeouts, and tries one
 /// address of the proxy.
-final class SocksRelay: Sendable {
+final class ProxyRelay: Sendable {
   private struct State {
-    var problem: String?
+    var failure: LinkCondition?
     /// The address of the proxy that answered last.
     var working: HostAddresses.Address?
     /// The sockets of the newest connection.
@@ -21,17 +42,20 @@ final class SocksRelay: Sendable {
   /// The address to which libzmq connects.
   let address: String
   private let target: HostAndPort
-  private let proxy: HostAddresses
+  private let proxy: Proxy
+  private let addresses: HostAddresses
   private let listener: Stream
   private let state = Mutex(State())
   private let connections = DispatchGroup()
 
   /// How long the proxy may take to reach the server, in seconds.
   static let timeout = 15
+  private static let maxHeaderBytes = 1 << 14
 
-  init(to target: HostAndPort, through proxy: HostAndPort) throws {
+  init(to target: HostAndPort, through proxy: Proxy) throws {
     self.target = target
-    self.proxy = HostAddresses(of: proxy)
+    self.proxy = proxy
+    addresses = HostAddresses(of: proxy.address)
     var local = sockaddr_in()
     local.sin_family = sa_family_t(AF_INET)
     local.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
@@ -45,13 +69,13 @@ final class SocksRelay: Sendable {
   }
 
   /// Why the last attempt failed; nil if it succeeded.
-  var problem: String? { state.withLock { $0.problem } }
+  var failure: LinkCondition? { state.withLock { $0.failure } }
 
   /// Waits up to a second until the last messages are forwarded. Call this after libzmq has closed its connection.
   func end() {
     state.withLock { $0.isEnded = true }
     listener.cut()
-    if problem == nil { _ = connections.wait(timeout: .now() + 1) }
+    if failure == nil { _ = connections.wait(timeout: .now() + 1) }
     replaceStreams(by: [])
   }
 
@@ -82,53 +106,89 @@ final class SocksRelay: Sendable {
 
   private func forward(_ local: Stream) {
     do {
-      let remote = try connectToProxy()
-      try request(over: remote)
+      let (remote, address) = try connectToProxy()
+      if proxy.isHTTP { try requestByHTTP(over: remote) } else { try requestBySOCKS(over: remote) }
       remote.setTimeout(seconds: 0)
       let isNewest = state.withLock { state in
         guard state.streams.first === local else { return false }
         state.streams = [local, remote]
-        state.problem = nil
+        state.failure = nil
+        state.working = address
         return true
       }
       guard isNewest else { return }
       Thread.detachNewThread { remote.copy(to: local) }
       local.copy(to: remote)
     } catch {
-      state.withLock { $0.problem = error.description }
-      // libzmq retries immediately after a connection that was accepted.
-      usleep(500_000)
+      state.withLock { $0.failure = error }
+      // libzmq retries immediately after a connection that was accepted. Many wrong logins can lock an account.
+      usleep(error.state == .proxyLogin ? 15_000_000 : 500_000)
     }
   }
 
-  private func connectToProxy() throws(LinkFailure) -> Stream {
+  private func condition(_ state: LinkState, _ predicate: String) -> LinkCondition {
+    LinkCondition(state, "\(proxy.url) \(predicate)")
+  }
+
+  private func connectToProxy() throws(LinkCondition) -> (Stream, HostAddresses.Address) {
     let previous = state.withLock { $0.working.take() }
-    guard let address = previous ?? proxy.next() else {
-      throw LinkFailure(description: "has no known address: \(proxy.problem ?? "it is being looked up")")
+    guard let address = previous ?? addresses.next() else {
+      throw condition(.proxyUnusable, "has no known address: \(addresses.problem ?? "it is being looked up")")
     }
     let remote = Stream(family: address.family)
     remote?.setTimeout(seconds: 2)
     guard let remote, address.bytes.withUnsafeBytes({ remote.call(connect, with: $0) }) else {
-      throw LinkFailure(description: "cannot be reached")
+      throw condition(.proxyUnusable, "cannot be reached")
     }
     remote.setTimeout(seconds: Self.timeout)
-    // Version 5, with one method of authentication: none.
-    guard remote.write([5, 1, 0][...]), let choice = remote.read(2), choice[0] == 5 else {
-      throw LinkFailure(description: "does not answer in SOCKS5")
-    }
-    guard choice[1] == 0 else { throw LinkFailure(description: "demands a login, which nodes do not support") }
-    state.withLock { $0.working = address }
-    return remote
+    return (remote, address)
   }
 
-  private func request(over remote: Stream) throws(LinkFailure) {
+  /// Sends a request for a connection. A proxy does not answer while it tries a silent port.
+  private func ask(_ remote: Stream, _ request: [UInt8]) throws(LinkCondition) {
+    guard remote.write(request[...]) else { throw condition(.proxyUnusable, "has closed the connection") }
+    if remote.isReadable(withinSeconds: 2) { return }
+    let silence = condition(.silent, "gets no answer from \(target.authority)")
+    state.withLock { $0.failure = silence }
+    guard remote.isReadable(withinSeconds: Self.timeout - 2) else { throw silence }
+  }
+
+  private func requestByHTTP(over remote: Stream) throws(LinkCondition) {
+    var request = "CONNECT \(target.authority) HTTP/1.1\r\nHost: \(target.authority)\r\n"
+    if let login = proxy.login { request += "Proxy-Authorization: Basic \(Data(login.utf8).base64EncodedString())\r\n" }
+    try ask(remote, Array("\(request)\r\n".utf8))
+    // Byte by byte, since the server's greeting may follow.
+    var header: [UInt8] = []
+    var isComplete: Bool { header.suffix(4).elementsEqual("\r\n\r\n".utf8) }
+    while !isComplete, header.count < Self.maxHeaderBytes, let byte = remote.read(1) { header += byte }
+    // Only the status is shown, since the rest could repeat the login.
+    guard isComplete, let match = String(decoding: header, as: UTF8.self).prefixMatch(of: #/HTTP/1\.\d (\d{3})/#),
+      let status = Int(match.1)
+    else { throw condition(.proxyUnusable, "does not answer in HTTP") }
+    switch status {
+    case 200..<300: return
+    case 407 where proxy.login == nil:
+      throw condition(.proxyLogin, "answers 407; export https_proxy=http://USER:PASSWORD@\(proxy.address.authority)")
+    case 407: throw condition(.proxyLogin, "answers 407 to the Basic login from your environment")
+    default:
+      throw condition(502...504 ~= status ? .proxyFails : .proxyForbids, "answers \(status) for \(target.authority)")
+    }
+  }
+
+  private func requestBySOCKS(over remote: Stream) throws(LinkCondition) {
+    // Version 5, with one method of authentication: none.
+    guard remote.write([5, 1, 0][...]), let choice = remote.read(2), choice[0] == 5 else {
+      throw condition(.proxyUnusable, "does not answer in SOCKS5")
+    }
+    guard choice[1] == 0 else { throw condition(.proxyLogin, "needs one in SOCKS5, which nodes do not support") }
     let name = Array(target.host.utf8.prefix(255))
     var request: [UInt8] = [5, 1, 0]
     request += target.numericHost.map { [$0.count == 4 ? 1 : 4] + $0 } ?? [3, UInt8(name.count)] + name
     request += [UInt8(target.port >> 8), UInt8(target.port & 255)]
-    let unreachable = LinkFailure(description: "cannot reach the server")
-    guard remote.write(request[...]), let reply = remote.read(5), reply[0] == 5 else { throw unreachable }
-    guard reply[1] != 2 else { throw LinkFailure(description: "does not permit connections to the server") }
+    try ask(remote, request)
+    let unreachable = condition(.proxyFails, "gets no connection to \(target.authority)")
+    guard let reply = remote.read(5), reply[0] == 5 else { throw unreachable }
+    guard reply[1] != 2 else { throw condition(.proxyForbids, "does not permit \(target.authority)") }
     // The reply ends with an address, of which one byte is read, and a port.
     let rests: [UInt8: Int] = [1: 3, 3: Int(reply[4]), 4: 15]
     guard reply[1] == 0, let rest = rests[reply[3]], remote.read(rest + 2) != nil else { throw unreachable }
@@ -195,6 +255,11 @@ private final class Stream: Sendable {
       Self.name(of: other, getsockname).map { $0 == peer } == true
         && Self.name(of: other, getpeername).map { $0 == own } == true
     }
+  }
+
+  func isReadable(withinSeconds seconds: Int) -> Bool {
+    var item = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+    return poll(&item, 1, Int32(1000 * seconds)) > 0
   }
 
   /// Exactly `count` bytes; nil if they do not arrive in time.

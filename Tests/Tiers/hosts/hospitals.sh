@@ -1,0 +1,83 @@
+# shellcheck shell=bash
+# The hosts of the guide for organisations. Two of them accept no connections, know no name but that of their proxy, and
+# can reach nothing else. That proxy is Squid, with a password. Sourced after network.sh and console.sh.
+
+: "${work:?}" "${root:?}" "${program:?}"
+hosts=(alpha cloud ward rack lab delta)
+workers=(alpha ward lab delta)
+laptop=proxy
+declare -A names=([alpha]=alpha [cloud]=beta/cloud [ward]=beta/ward [rack]=gamma/rack [lab]=gamma/lab [delta]=delta)
+password=pass-$RANDOM$RANDOM
+
+make_hospitals() {
+  local host
+  make_network
+  mkdir "$work/bin" "$work/mail"
+  ln -s "$program" "$work/bin/byzsgd"
+  ln -s /usr/bin/python3 "$work/bin"
+  PATH=$work/bin:$PATH
+  export BYZSGD_PYTHON=${BYZSGD_PYTHON:-/usr/bin/python3}
+  unset XDG_STATE_HOME
+  for host in ward lab; do close_firewall "$host"; done
+  for host in "${hosts[@]}"; do
+    cp -r "$root/topologies" "$(home "$host")"
+    ln -s "$work/mail" "$(home "$host")"
+    type_on "$host" "me=${names[$host]}"
+  done
+  configure_proxy
+  start_proxy
+}
+
+close_firewall() {
+  on "$1" nft --file - <<END
+table inet firewall {
+  chain input { type filter hook input priority 0; policy drop; iif lo accept; ct state established,related accept; }
+  chain output {
+    type filter hook output priority 0; policy drop; oif lo accept; ip daddr $(address "$laptop") tcp dport 3128 accept
+  }
+}
+END
+  print_hosts_file | grep --extended-regexp ' (localhost|proxy)$' >"/etc/netns/$(namespace "$1")/hosts"
+  echo "$password" >"$(home "$1")/password"
+}
+
+configure_proxy() {
+  local directory user
+  directory=$(home proxy)
+  # Squid gives up the rights of root.
+  chmod 711 "$work"
+  for user in beta gamma; do echo "$user:$(openssl passwd -apr1 "$password")"; done >"$directory/users"
+  cat >"$directory/squid.conf" <<END
+http_port 3128
+auth_param basic program /usr/lib/squid/basic_ncsa_auth $directory/users
+acl members proxy_auth REQUIRED
+acl https port 443
+http_access deny !CONNECT
+http_access deny !https
+http_access allow members
+http_access deny all
+visible_hostname proxy
+pid_filename none
+access_log none
+cache_log /dev/null
+pinger_enable off
+END
+}
+
+start_proxy() {
+  # Its shared memory must not outlive a kill.
+  exec_on proxy sh -c 'mount -t tmpfs none /dev/shm && exec /usr/sbin/squid -N -d 1 -f squid.conf' \
+    >"$work/squid.txt" 2>&1 &
+  disown
+  wait_until 60 "the proxy listens" on ward bash -c 'exec 2>/dev/null 3<>/dev/tcp/proxy/3128'
+}
+
+# print_guide: the guide, with a line for each host that types a command.
+print_guide() {
+  awk -v all="${hosts[*]}" -v workers="${workers[*]}" '
+    !/^(all|workers)\$ / { print; next }
+    {
+      count = split($1 == "all$" ? all : workers, names)
+      for (i = 1; i <= count; i++) print names[i] substr($0, length($1))
+    }' "$root/Documentation/hosts/organisations.md"
+}
