@@ -84,7 +84,7 @@ import Testing
     #expect(
       report.hasSuffix(
         "digest: not known: the topology does not describe the program's model; byzsgd describe /t/x.yaml runs the "
-          + "program and adds the description"))
+          + "program and adds the description. Add --sandbox if others have written the program"))
     #expect(!report.contains("d = 0") && report.contains("\n  /t/my model.py (model.python): missing"))
   }
 }

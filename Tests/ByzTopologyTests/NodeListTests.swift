@@ -37,10 +37,10 @@ import Testing
       """
     ),
     (
-      "{id: worker-0}", "{id: worker-0, proxy: http://gate:3128}",
+      "{id: worker-0}", "{id: worker-0, proxy: http://ada:secret@gate:3128}",
       """
-      mnist.yaml:10: workers.nodes.0.proxy: must be socks5://HOST:PORT with a port from 1 to 65535, not \
-      'http://gate:3128'
+      mnist.yaml:10: workers.nodes.0.proxy: must be http://HOST:PORT or socks5://HOST:PORT; a login belongs in the \
+      variable https_proxy
       """
     ),
     (

@@ -11,11 +11,15 @@ import Testing
       Examples.analytic.replacing("{analytic: quadratic}", with: "{analytic: quadratic, dimension: 100000000}"),
       set: ["training.steps=1000000000"])
     #expect(TopologyReport(largest, file: "t.yaml").text.contains("all 1000000000 steps: "))
-    #expect(report.contains("all 500 steps: 7.79 GB"), "\(report)")
-    #expect(
-      report.contains(
-        "on a server's link: at least 1.25 s at 20 Mbit/s, 0.25 s at 100 Mbit/s, 0.0249 s at 1000 Mbit/s"),
-      "\(report)")
+    #expect(report.contains("all 500 steps: 7.82 GB"), "\(report)")
+    #expect(report.contains(/of a server +898 kB +2.24 MB +1.25 s +0.25 s/), "\(report)")
+  }
+
+  /// Each host sends three momentums of 318 kB, and its model to three workers in every other step.
+  @Test func theNodesOfAHostShareItsLink() throws {
+    let text = try TopologyTemplate(hosts: ["a", "b", "c", "d"], workers: 4).yaml(file: "t.yaml")
+    let report = TopologyReport(try TopologyDraft(yaml: text, file: "t.yaml").topology, file: "t.yaml").text
+    #expect(report.contains(/a, b, c, d +1.44 MB +1.44 MB +1.15 s/), "\(report)")
   }
 
   @Test func whichHostsMayFail() throws {

@@ -81,7 +81,9 @@ private struct Evidence {
 
   /// Why one of the host's nodes has no link with `node`.
   func failure(of node: NodeID) -> LinkCondition? {
-    views.sorted { $0.key > $1.key }.compactMap { $0.value.own[node] }.first { $0.state != .connected }
+    let all = views.sorted { $0.key > $1.key }.compactMap { $0.value.own[node] }.filter { $0.state != .connected }
+    // A wrong key also changes the terms.
+    return all.first { $0.state == .keyRejected } ?? all.first
   }
 
   /// What other hosts say about `node`. Each site has one voice, which is that of its best link.

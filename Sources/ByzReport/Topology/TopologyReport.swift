@@ -421,7 +421,8 @@ extension TopologyReport {
     if let problem = placement.problem(running: all, in: ".") {
       lines.append("  warning: if all run on this host, \(problem)")
     }
-    if topology.namesOtherHosts { lines += links(traffic) }
+    // More sites would not fit on a screen.
+    if topology.namesOtherHosts, topology.sites.count <= 8 { lines += links(traffic) }
     return lines.joined(separator: "\n")
   }
 }

@@ -142,7 +142,7 @@ spec:
       - name: node
         image: registry.example/byzsgd:1
         command: [byzsgd]
-        args: [node, server-0, /etc/byzsgd/topology.yaml, --resume, --run-directory, /var/lib/byzsgd/run, --keys, /etc/byzsgd-keys, --signing-records, /var/lib/byzsgd, --metrics, "[::]:9300"]
+        args: [node, server-0, /etc/byzsgd/topology.yaml, --resume, --run-directory, /var/lib/byzsgd/run, --keys, /etc/byzsgd-keys, --signing-records, /var/lib/byzsgd, --metrics, "[::]:9300", --no-sandbox]
         env:
         - {name: HOME, value: /tmp}
         - {name: XDG_STATE_HOME, value: /var/lib/byzsgd}
@@ -250,7 +250,7 @@ spec:
       - name: node
         image: registry.example/byzsgd:1
         command: [byzsgd]
-        args: [node, worker-0, /etc/byzsgd/topology.yaml, --resume, --run-directory, /var/lib/byzsgd/run, --keys, /etc/byzsgd-keys, --signing-records, /var/lib/byzsgd, --metrics, "[::]:9300"]
+        args: [node, worker-0, /etc/byzsgd/topology.yaml, --resume, --run-directory, /var/lib/byzsgd/run, --keys, /etc/byzsgd-keys, --signing-records, /var/lib/byzsgd, --metrics, "[::]:9300", --no-sandbox]
         env:
         - {name: HOME, value: /tmp}
         - {name: XDG_STATE_HOME, value: /var/lib/byzsgd}
