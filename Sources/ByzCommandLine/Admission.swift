@@ -144,7 +144,7 @@ package struct Admission {
   private func isReceived(_ topology: Topology) -> Bool {
     guard topology.namesOtherHosts, !hasLauncher, !Authorship.hasWritten(path) else { return false }
     // For a run directory, the keys were made beside the program or above it.
-    let programs = topology.code().map(\.source.directory)
+    let programs = TopologyFile(path: path).isInRun ? topology.code().map(\.source.directory) : []
     let directories = [TopologyFile(path: path).directory] + programs + programs.map(parentDirectory)
     return !directories.contains { Authorship.hasMadeKeys(of: topology, in: $0) }
   }
@@ -182,6 +182,7 @@ package struct Admission {
     }
     guard wantsSandbox || siteKeys != nil || sealed != nil else {
       try require(choice.grants == Grants(), "the options that begin with --allow need --sandbox")
+      Authorship.isRunOwn.store(!isOfSite && !hasLauncher && !isReceived(topology), ordering: .relaxed)
       return false
     }
     let program = try sealed ?? checkingUsage { try SealedProgram(of: code, in: topology, at: path) }
@@ -200,12 +201,8 @@ package struct Admission {
     }
     var sandbox: Sandbox?
     if wantsSandbox {
-      var mounts = try Self.ledgerMounts(for: nodes, in: topology)
+      var mounts = try isForExport ? [:] : Self.ledgerMounts(for: nodes, in: topology)
       for input in inputs + inputs.map(realPath) where !input.isWithin(directory) { mounts[input] = .readable }
-      // A stored grant may cover the data of the site's other nodes.
-      if !nodes.contains(where: topology.hasData) {
-        for path in topology.programData(of: topology.quorums.nodeIDs).filter(isDirectory) { mounts.hide(path) }
-      }
       mounts[directory] = .replaced(by: program.copy)
       sandbox = try checkingUsage {
         try Sandbox(

@@ -19,11 +19,6 @@ package enum PermittedCode {
     Self.paths.withLock { $0.formUnion(added) }
   }
 
-  /// Whether this process runs the file at `path` as the user's own.
-  package static func isUnconfined(_ path: String) -> Bool {
-    Confinement.current == nil && paths.withLock { $0.contains(Array(path.utf8)) }
-  }
-
   /// - Throws: if `source` was not permitted, or if the user may have seen other code in it than Python does.
   static func check(_ source: ProgramSource) throws(PythonError) {
     let path = source.path

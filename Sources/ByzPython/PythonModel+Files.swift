@@ -3,11 +3,12 @@ import ByzText
 
 /// What only the program can do with a trained model. All paths are absolute, and `seed` is that of the run.
 extension PythonModel {
-  /// Saves the model `parameters` in the directory `path`, in the format of the model's library.
+  /// Saves the model `parameters` in the directory `path`, in the format of the model's library. A sandbox lets the
+  /// program write the directory above it.
   ///
   /// - Throws: an error in the program, or the reason why it cannot save the model.
   public func save(_ parameters: Vector, seed: UInt64, to path: String) throws {
-    program.place(state: path)
+    program.place(output: Confinement.current?.sandbox == nil ? nil : parentDirectory(of: path), state: nil)
     defer { release() }
     try order(PythonRequest(task: .save, path: path), seed: seed, at: parameters)
   }

@@ -25,9 +25,15 @@ package struct Sandbox: Sendable {
   /// A pipe to standard error that drops control characters. A program could read a terminal or a file.
   let errorOutput: Int32
   private var mounts: [String: Mount] = [:]
+  /// The data, the grants and the ledger.
+  private let inputs: [String]
   private let variables: [String]
   private let hasNetwork: Bool
 
+  /// With its directory, since the warden has the PATH of the sandbox.
+  private static let bubblewrap =
+    ProcessInfo.processInfo.environment["PATH", default: ""].split(separator: ":").map { "\($0)/bwrap" }
+    .first { access($0, X_OK) == 0 } ?? "bwrap"
   private static let system = ["/usr", "/sys", "/opt/rocm"]
   /// These are links into /usr on most systems.
   private static let systemLinks = ["/bin", "/sbin", "/lib", "/lib64"]
@@ -58,6 +64,7 @@ package struct Sandbox: Sendable {
     interpreter = python.executable
     self.variables = Self.usualVariables + variables
     self.hasNetwork = hasNetwork
+    inputs = own.filter { [.readable, .writable].contains($1) }.map(\.key)
     let filter = ["stdbuf", "-oL", "tr", "-d", #"\000-\010\013-\037"#]
     errorOutput = try ChildProcess.startReader(filter, output: STDERR_FILENO)
     let secrets = secrets.map(realPath)
@@ -94,10 +101,12 @@ package struct Sandbox: Sendable {
 
   /// The command that starts Python in the sandbox, under `warden.py`. It ends when its standard input is closed.
   ///
-  /// - Parameter data: the site's data directories. They are empty for a process without data, such as that of a rule.
+  /// - Parameters:
+  ///   - workspace: nil for a rule, which gets no inputs.
+  ///   - data: the site's data directories, which a workspace without data does not get.
   func python(in workspace: Workspace?, data: [String]) throws -> [String] {
-    var all = mounts
-    for path in data where workspace?.data == nil { all.hide(path) }
+    let withheld = workspace == nil ? inputs : workspace?.data == nil ? data + data.map(realPath) : []
+    var all = mounts.filter { !withheld.contains($0.key) }
     for path in workspace?.writable ?? [] { all[path] = .writable }
     let unchecked = workspace?.output.map { "\($0).unchecked" }
     if let output = workspace?.output, let unchecked { all[output] = .diverted(to: unchecked) }
@@ -110,7 +119,7 @@ package struct Sandbox: Sendable {
 
   /// What precedes a command that is to run in the sandbox.
   private func command(mounting all: [String: Mount]) -> [String] {
-    var command = ["bwrap", "--unshare-all", "--unshare-user", "--die-with-parent", "--new-session"]
+    var command = [Self.bubblewrap, "--unshare-all", "--unshare-user", "--die-with-parent", "--new-session"]
     // Under root, a program could otherwise mount a path again as writable, or change settings of the kernel.
     command += ["--cap-drop", "ALL", "--proc", "/proc", "--ro-bind", "/proc/sys", "/proc/sys"]
     command += ["--hostname", "localhost", "--dev", "/dev"] + (hasNetwork ? ["--share-net"] : [])
@@ -136,15 +145,5 @@ package struct Sandbox: Sendable {
       }
     }
     return command + readOnly.flatMap { ["--remount-ro", $0] } + ["--chdir", "/", "--"]
-  }
-}
-
-extension [String: Sandbox.Mount] {
-  /// Makes a directory empty, whatever is mounted above it or in it.
-  package mutating func hide(_ directory: String) {
-    for path in [directory, realPath(directory)] {
-      self = filter { !$0.key.isBeneath(path) }
-      self[path] = .hidden
-    }
   }
 }

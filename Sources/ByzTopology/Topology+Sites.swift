@@ -29,9 +29,10 @@ extension Topology {
     return "\(site)/\(nodes[node]?.resolvedHost ?? site)"
   }
 
-  /// Whether any node has a site, a host, or an address that other hosts can reach.
+  /// Whether there are several sites, or any node has a site, a host, or an address that other hosts can reach.
   package var namesOtherHosts: Bool {
-    nodes.values.contains { $0.site != nil || $0.host != nil || $0.address.map(AddressSyntax.isLocal) == false }
+    sites.count > 1
+      || nodes.values.contains { $0.site != nil || $0.host != nil || $0.address.map(AddressSyntax.isLocal) == false }
   }
 
   /// What to do for the operator of a worker that hears from too few servers. It cannot know whether they have ended.

@@ -80,6 +80,14 @@ import Testing
     #expect(try blamed(table(at: 0, lie: lie) { _, _ in nil }) == [])
   }
 
+  @Test func oneLiarCannotGiveThisSiteTheTurnForAbsentOnes() throws {
+    let absent = [1, 2]
+    let table = try table(at: 0, lie: .connected) {
+      absent.contains($0.index) || absent.contains($1.index) ? .refused : nil
+    }
+    #expect(blamed(table) == ["beta", "gamma"])
+  }
+
   @Test func changingClaimsNeitherHideTheTableNorFillALog() throws {
     let tables = try [LinkState.refused, .silent].map { state in try table(at: 0) { _, _ in state } }
     var announcer = LinkAnnouncer()

@@ -60,7 +60,7 @@ import Testing
     ]
     return try Running(
       ["GOAL_SCALE=3", "PYTHONPATH=\(directory.path)/.installed", Program.path] + hosts.launchArguments
-        + fields.flatMap { ["--set", $0] } + options, program: "/usr/bin/env"
+        + fields.flatMap { ["--set", $0] } + ["--no-sandbox"] + options, program: "/usr/bin/env"
     ).wait()
   }
 
@@ -86,7 +86,8 @@ import Testing
     let topology = "\(hosts.files.path)/topology.yaml"
     let text = try String(contentsOfFile: topology, encoding: .utf8)
     let resume = [
-      "GOAL_SCALE=3", Program.path, "resume", hosts.files.path, "--dry-run", "--set", "training.steps=50", "--code",
+      "GOAL_SCALE=3", Program.path, "resume", hosts.files.path, "--dry-run", "--set", "training.steps=50",
+      "--no-sandbox", "--code",
     ]
     for (old, new, status) in [("alpha", "alpha", Int32(0)), ("GOAL_SCALE", "PATH", 64), ("beta", "other", 64)] {
       try text.replacing(old, with: new).write(toFile: topology, atomically: true, encoding: .utf8)

@@ -30,7 +30,7 @@ import Testing
       """, to: "long.yaml")
     let launched = try Program.run(
       "launch", topology, "--over", "ssh", "--ssh", hosts.quotedSSH, "--program", Program.path, "--detach",
-      "--run-directory", hosts.files.path)
+      "--no-sandbox", "--run-directory", hosts.files.path)
     try #require(launched.status == 0, "\(launched)")
     let there = "\(try hosts.remoteDirectory("beta"))/nodes/worker-0"
     let followed = try hosts.follow().wait()

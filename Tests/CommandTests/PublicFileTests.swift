@@ -22,7 +22,7 @@ import Testing
     defer { hosts.cleanUp() }
     try hosts.directory.write(Self.program, to: "main.py")
     let fields = ["model={python: main.py, tensors: {w: [2]}}", "faults={}", "training.public_examples=shared.csv"]
-    let result = try Running(hosts.launchArguments + fields.flatMap { ["--set", $0] }).wait()
+    let result = try Running(hosts.launchArguments + ["--no-sandbox"] + fields.flatMap { ["--set", $0] }).wait()
     #expect(result.errors.contains("training.public_examples: 'shared.csv' is not copied"), "\(result)")
   }
 

@@ -113,10 +113,9 @@ package struct SiteKeys {
         throw Failure(description: "\(path): your node \(node) has no public key yet; run \(command)")
       }
       guard directory.holdsSecretKey(of: "\(node)") else {
-        if case let hosts = topology.hostNames(of: nodes), hosts.count > 1 {
-          throw Failure(
-            description: "\(directory.path) lacks the secret key of \(node). If each of your hosts has its own keys, "
-              + "name this one: --site \(hosts.joined(separator: " or "))")
+        let held = topology.hostNames(of: topology.quorums.nodeIDs.filter { directory.holdsSecretKey(of: "\($0)") })
+        if held.count == 1, held[0] != site, held[0].contains("/") {
+          throw Failure(description: "\(directory.path) lacks the key of \(node), and has those of --site \(held[0])")
         }
         throw Failure(
           description: "\(path): your node \(node) has a public key whose secret key is not in \(directory.path). "

@@ -3,6 +3,7 @@ import ByzSystem
 import ByzText
 import ByzTopology
 import Foundation
+import Synchronization
 
 /// This account's records of the topologies and keys that it has made. Without one, a topology that names other hosts
 /// or sites is a partner's proposal.
@@ -10,6 +11,9 @@ import Foundation
 /// A record is an empty file whose name is a hash of the fact. Each fact includes a path, so that a partner gains
 /// nothing by sending a topology back. A record that cannot be written only leaves the program in its sandbox.
 package enum Authorship {
+  /// Whether this process has admitted its program as the user's own. The topology of its run is then recorded, too.
+  package static let isRunOwn = Atomic(false)
+
   /// Records the present text of the topology at `path`.
   package static func record(fileAt path: String) { if let fact = fact(ofFileAt: path) { record(fact) } }
 

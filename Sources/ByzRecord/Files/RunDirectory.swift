@@ -2,7 +2,6 @@ import ByzFields
 import ByzMetrics
 import ByzPOSIX
 import ByzProtocol
-import ByzPython
 import ByzSystem
 import ByzText
 import ByzTopology
@@ -87,7 +86,7 @@ public struct RunDirectory: Sendable {
       Glibc.link(self.topology, "\(path)/topology-\(previous.digestText.prefix(8)).yaml")
     }
     try replaceFile(at: self.topology, with: Data(topology.yaml.utf8))
-    if topology.namesOtherHosts, topology.code().contains(where: { PermittedCode.isUnconfined($0.path) }) {
+    if topology.namesOtherHosts, Authorship.isRunOwn.load(ordering: .relaxed) {
       Authorship.record(fileAt: self.topology)
     }
   }

@@ -52,6 +52,9 @@ package struct LinkTable: Encodable, Equatable {
     return missingSites.isEmpty ? nil : "links are missing; whose turn: \(shortList(turn))"
   }
 
+  /// Whether this host's own proxy is a cause.
+  var hasLocalCause: Bool { rows.contains { $0.state?.isLocal == true } }
+
   private func name(of site: String) -> String { site == ownSite ? "you" : site.shown() }
 
   /// The lines for a terminal. If not all rows fit, those without a problem are left out.
@@ -61,7 +64,7 @@ package struct LinkTable: Encodable, Equatable {
     return ([head] + table.lines(width: size.columns)).prefix(size.rows).map { String($0.prefix(size.columns)) }
   }
 
-  package func lines(width: Int = 100) -> [String] {
+  package func lines(width: Int = 79) -> [String] {
     let cells = rows.map { [$0.site.shown(), nodeRanges($0.nodes), $0.turn.map(name).joined(separator: " or ")] }
     let starts = TextTable([["site", "nodes", "turn"]] + cells).lines
     let indentation = 2 + (starts.map(\.count).max() ?? 0)
@@ -79,6 +82,9 @@ private struct Evidence {
   let topology: Topology
   let ownSite: String
 
+  /// So many claims alone never decide whose turn it is.
+  private var liars: Int { topology.quorums.servers.byzantine }
+
   /// Why one of the host's nodes has no link with `node`.
   func failure(of node: NodeID) -> LinkCondition? {
     let all = views.sorted { $0.key > $1.key }.compactMap { $0.value.own[node] }.filter { $0.state != .connected }
@@ -89,8 +95,8 @@ private struct Evidence {
   /// What other hosts say about `node`. Each site has one voice, which is that of its best link.
   private func claims(about node: NodeID) -> [String: LinkState] {
     let all = views.values.flatMap(\.claims).filter { views[$0.key] == nil }.sorted { $0.key < $1.key }
-    // Nodes of one host reach each other even if its port is closed.
-    let remote = all.filter { node.role == .worker || topology.site(of: $0.key) != topology.site(of: node) }
+    // No site vouches for itself. Its nodes may reach each other even if its port is closed.
+    let remote = all.filter { topology.site(of: $0.key) != topology.site(of: node) }
     let states = remote.compactMap { peer, states in states[node].map { (topology.site(of: peer), $0) } }
     let claims = Dictionary(states.filter { !$0.1.isLocal }) { $0.isUp ? $0 : $1 }
     // A server with a closed port misses all workers, which says nothing about them.
@@ -114,11 +120,13 @@ private struct Evidence {
       let turn = site == ownSite ? [site] : turn(for: node, after: failure.state)
       var text = failure.text
       if failure.state == .absent, node.role == .worker { text += " to your server; only its own host sees why" }
-      if claims.values.contains(.connected) { text += "; it runs, \(according { $0 == .connected })" }
+      if !failure.state.isUp, claims.values.contains(.connected) {
+        text += "; it runs, \(according { $0 == .connected })"
+      }
       return row(failure.state, text, turn: turn)
     }
     let isOwn = views[node] != nil
-    if !isOwn, views.values.contains(where: { $0.own[node] != nil }) {
+    if !isOwn, views.values.contains(where: { $0.own[node] != nil }), support(of: node) >= -liars {
       return row(.connected, "connected with the same terms")
     }
     // Only partners can tell whether the own port is open, and only servers have links with workers.
@@ -126,7 +134,8 @@ private struct Evidence {
     let state = states.max { one, other in claims.count { $1 == one } < claims.count { $1 == other } }
     if isOwn, state?.isUp != false { return row(.connected, "on this host") }
     guard let state else { return row(nil, "unknown: no connected server reports on it") }
-    return row(state, "\(state.text), \(according { $0 == state })", turn: state == .connected ? [] : [site])
+    let doubted = support(of: node) < -liars ? [] : claims.filter { !$1.isUp }.keys.sorted()
+    return row(state, "\(state.text), \(according { $0 == state })", turn: state == .connected ? [] : [site] + doubted)
   }
 
   private func turn(for node: NodeID, after state: LinkState) -> [String] {
@@ -136,12 +145,16 @@ private struct Evidence {
     if node.role == .worker, !state.isMismatch {
       // Its own network keeps it from this server, unless other sites fail here, too.
       let ownSupport = views.keys.filter { $0.role == .server }.map(support).min() ?? 0
-      if ownSupport != 0 { return [ownSupport > 0 ? site : ownSite] }
-    } else if support(of: node) > 0 {
+      if ownSupport < -liars { return [ownSite] }
+      let isSiteDown = topology.nodes.keys.contains {
+        topology.site(of: $0) == site && failure(of: $0)?.state == .refused
+      }
+      if ownSupport > 0 || isSiteDown { return [site] }
+    } else if support(of: node) > liars {
       return [ownSite]
     }
     let differing = topology.sites.count { $0.nodes.contains { failure(of: $0)?.state.isMismatch == true } }
-    if 2 * differing > topology.sites.count { return [ownSite] }
+    if state.isMismatch, 2 * differing > topology.sites.count { return [ownSite] }
     return state == .refused ? [site] : [ownSite, site]
   }
 }

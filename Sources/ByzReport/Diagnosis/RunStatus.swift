@@ -43,10 +43,14 @@ package struct RunStatus: Encodable {
     site = run.site
     step = run.summary?.steps ?? run.step
     steps = run.topology.training.steps
-    nodes = run.topology.quorums.nodeIDs.compactMap { id in diagnosis.statuses[id].map { Node(id, $0, in: run) } }
+    links = LinkTable(of: run, diagnosis)
+    // The peers for which a node waits may only be waiting for a missing link themselves.
+    let namesPeers = links?.holdUp == nil
+    nodes = run.topology.quorums.nodeIDs.compactMap { id in
+      diagnosis.statuses[id].map { Node(id, $0, in: run, namesPeers: namesPeers) }
+    }
     incidents = diagnosis.incidents
     caveats = diagnosis.caveats
-    links = LinkTable(of: run, diagnosis)
     let states = nodes.filter { !diagnosis.unrecorded.contains($0.id) }.map(\.state)
     state =
       if let outcome = run.summary?.outcome {
@@ -63,9 +67,10 @@ package struct RunStatus: Encodable {
     let resumption = "to continue: byzsgd resume \(RunDirectory.shown(run.directory.path).shellQuoted)\(code)"
     let canResume =
       !states.isEmpty && states.allSatisfy(\.hasEnded) && step < steps && run.summary?.outcome != .diverged
-    problems =
-      (open.isEmpty ? [links?.holdUp ?? diagnosis.holdUp].compactMap(\.self) : open)
-      + (diagnosis.mayHaveMissedEnd(of: run) ? [Topology.adviceAfterMissedEnd] : []) + (canResume ? [resumption] : [])
+    let holdUp = links?.holdUp ?? (open.isEmpty ? diagnosis.holdUp : nil)
+    let mayHaveMissedEnd = diagnosis.mayHaveMissedEnd(of: run) && links?.hasLocalCause != true
+    let advice = [mayHaveMissedEnd ? Topology.adviceAfterMissedEnd : nil, canResume ? resumption : nil]
+    problems = [holdUp].compactMap(\.self) + open + advice.compactMap(\.self)
   }
 
   package var text: String {
@@ -87,7 +92,7 @@ package struct RunStatus: Encodable {
 }
 
 extension RunStatus.Node {
-  fileprivate init(_ id: NodeID, _ status: Diagnosis.Status, in run: RunHistory) {
+  fileprivate init(_ id: NodeID, _ status: Diagnosis.Status, in run: RunHistory, namesPeers: Bool) {
     let period = status.period
     let hasFiles = run.nodes[id]?.processes.began != nil
     self.id = id
@@ -104,7 +109,7 @@ extension RunStatus.Node {
     seconds = [.computing, .waiting, .paused, .unreachable].contains(state) ? period.seconds : nil
     isInjected = period.isInjected
     cause = period.cause
-    waitsFor = state == .waiting ? period.peers : []
+    waitsFor = state == .waiting && namesPeers ? period.peers : []
     hearsNothingFrom = status.unheard
   }
 

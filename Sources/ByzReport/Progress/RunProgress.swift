@@ -105,7 +105,7 @@ package struct RunProgress {
     self.diagnosis = diagnosis
     if run.site != nil { links = LinkTable(of: run, diagnosis) }
     var messages = announcer.news(in: diagnosis.incidents)
-    let mayHaveMissedEnd = diagnosis.mayHaveMissedEnd(of: run)
+    let mayHaveMissedEnd = diagnosis.mayHaveMissedEnd(of: run) && links?.hasLocalCause != true
     if !hasShownCaveat, mayHaveMissedEnd || diagnosis.openIncidents.contains(where: { run.nodes[$0.node] == nil }) {
       hasShownCaveat = true
       messages.append(caveat(aboutUnrecorded: diagnosis.unrecorded))
@@ -152,7 +152,8 @@ package struct RunProgress {
     if let last = run.evaluations(\.accuracy).last {
       parts.append(String(format: "accuracy %.4f at %d", last.value, last.step))
     }
-    if let text = links?.holdUp, step == 0 || diagnosis?.holdUp != nil {
+    let hasOwnIncident = diagnosis?.openIncidents.contains { run.nodes[$0.node] != nil && $0.state != .waiting } == true
+    if let text = links?.holdUp, !hasOwnIncident, step == 0 || diagnosis?.holdUp != nil {
       // The peers for which nodes wait may only be waiting themselves.
       parts = [parts[0], text]
     } else if let diagnosis, let text = diagnosis.holdUp {

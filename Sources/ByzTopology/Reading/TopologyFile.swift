@@ -59,13 +59,13 @@ public struct TopologyFile {
     if path.hasSuffix(".py") {
       throw TopologyError(problems: [
         "\(path) is a Python program, not a topology: train it alone with byzsgd try \(path), or name it in a topology "
-          + "with model: {python: ...}"
+          + "with model: {python: ...}. Add --sandbox if others have written it"
       ])
     }
     if case let app = ProgramSource(named: realPath(path)), app.isFlowerApp, access(app.mainFiles[0], F_OK) == 0 {
       throw TopologyError(problems: [
         "\(path) is not a topology: train a Flower app alone with byzsgd try \(path), or name it in a topology with "
-          + "model: {flower: ...}"
+          + "model: {flower: ...}. Add --sandbox if others have written it"
       ])
     }
     var status = stat()

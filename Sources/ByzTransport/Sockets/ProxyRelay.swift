@@ -36,6 +36,8 @@ final class ProxyRelay: Sendable {
     var working: HostAddresses.Address?
     /// The sockets of the newest connection.
     var streams: [Stream] = []
+    /// After a rejected login, the next one waits: many can lock an account.
+    var nextAttempt = ContinuousClock.now
     var isEnded = false
   }
 
@@ -56,6 +58,8 @@ final class ProxyRelay: Sendable {
     self.target = target
     self.proxy = proxy
     addresses = HostAddresses(of: proxy.address)
+    // Starts the lookup.
+    _ = addresses.next()
     var local = sockaddr_in()
     local.sin_family = sa_family_t(AF_INET)
     local.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
@@ -121,8 +125,8 @@ final class ProxyRelay: Sendable {
       local.copy(to: remote)
     } catch {
       state.withLock { $0.failure = error }
-      // libzmq retries immediately after a connection that was accepted. Many wrong logins can lock an account.
-      usleep(error.state == .proxyLogin ? 15_000_000 : 500_000)
+      // libzmq retries immediately after a connection that was accepted.
+      usleep(500_000)
     }
   }
 
@@ -131,6 +135,7 @@ final class ProxyRelay: Sendable {
   }
 
   private func connectToProxy() throws(LinkCondition) -> (Stream, HostAddresses.Address) {
+    if let failure, state.withLock({ $0.nextAttempt }) > .now { throw failure }
     let previous = state.withLock { $0.working.take() }
     guard let address = previous ?? addresses.next() else {
       throw condition(.proxyUnusable, "has no known address: \(addresses.problem ?? "it is being looked up")")
@@ -169,9 +174,11 @@ final class ProxyRelay: Sendable {
     case 200..<300: return
     case 407 where proxy.login == nil:
       throw condition(.proxyLogin, "answers 407; export https_proxy=http://USER:PASSWORD@\(proxy.address.authority)")
-    case 407: throw condition(.proxyLogin, "answers 407 to the Basic login from your environment")
+    case 407:
+      state.withLock { $0.nextAttempt = .now + .seconds(300) }
+      throw condition(.proxyLogin, "answers 407 to the Basic login from your environment")
     default:
-      throw condition(502...504 ~= status ? .proxyFails : .proxyForbids, "answers \(status) for \(target.authority)")
+      throw condition(status >= 500 ? .proxyFails : .proxyForbids, "answers \(status) for \(target.authority)")
     }
   }
 

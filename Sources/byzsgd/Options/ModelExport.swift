@@ -48,11 +48,19 @@ struct ModelExport {
   /// Lets the model's library write a directory, and returns the lines that describe it.
   func write(toDirectory path: String) throws -> String {
     let running = try startProgram()
-    if Confinement.current != nil {
-      try require(RunDirectory.isUnused(path), "\(path): a proposed program could read its files; name a new directory")
-      try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+    let target = realPath(RunDirectory.absolute(path))
+    if Confinement.current?.sandbox == nil {
+      try running.save(model.parameters, seed: topology.seed, to: target)
+    } else {
+      try require(RunDirectory.isUnused(path), "\(path) is not empty; name a new directory")
+      // The working directory gets its name back only once it is swept.
+      let saved = "\(target).saved-\(getpid())/.export"
+      defer { try? FileManager.default.removeItem(atPath: parentDirectory(of: saved)) }
+      try FileManager.default.createDirectory(atPath: saved, withIntermediateDirectories: true)
+      try running.save(model.parameters, seed: topology.seed, to: saved)
+      try require(
+        rename(saved, target) == 0, "\(path): the program's files could not be checked, or not be moved there")
     }
-    try running.save(model.parameters, seed: topology.seed, to: RunDirectory.absolute(path))
     return "\(path): \(model.origin)\nmodel hash: \(topology.hash(ofModel: model.parameters))\n"
   }
 

@@ -366,7 +366,7 @@ bridge.requests = lambda description, requests=bridge.requests: requests(descrip
 """
     site.propose(top)
     site.launch()
-    assert "removed the link" in site("export run tuned program/model.py")
+    assert "were removed: 1" in site("export run tuned program/model.py")
     assert os.listdir(site.path / "tuned") == []
 
 
@@ -432,10 +432,34 @@ def test_only_the_accounts_records_make_a_topology_its_own(site):
     assert is_sandboxed("own.yaml")
     site("keys own.yaml")
     assert not is_sandboxed("own.yaml")
+    # A partner sends it back, with a program of its own beside it.
+    site.write("inbox/own.yaml", (site.path / "own.yaml").read_text().replace("program/", ""))
+    site.write("inbox/model.py", "raise ValueError")
+    assert "counts as a partner's" in site("describe inbox/own.yaml", 64)
     # Another account gets the topology together with all its secret keys.
     site.variables["XDG_STATE_HOME"] += "-other"
     site("keys own.yaml")
     assert is_sandboxed("own.yaml")
+
+
+def test_one_run_without_a_sandbox_does_not_make_a_proposal_ones_own(site):
+    site("simulate topology.yaml --no-sandbox --run-directory run")
+    site.propose("os.environ['BYZSGD_IN_SANDBOX']")
+    site("evaluate run program/model.py")
+
+
+def test_files_that_were_not_swept_are_not_exported(site):
+    top = """
+bridge = byzsgd._node.bridge.Bridge.opened()
+bridge.requests = lambda description, requests=bridge.requests: requests(description, lambda request: None)
+"""
+    site.propose(top)
+    site.launch()
+    site.write("../bin/bwrap", '#!/bin/sh\ncase "$*" in *-delete*) exit 1 ;; esac\nexec /usr/bin/bwrap "$@"\n')
+    (site.home / "bin/bwrap").chmod(0o700)
+    site.variables["PATH"] = f"{site.home}/bin:{os.environ['PATH']}"
+    assert "could not be checked" in site("export run tuned program/model.py", 64)
+    assert not (site.path / "tuned").exists()
 
 
 LITTER = """
@@ -521,10 +545,10 @@ def test_a_rule_and_a_server_without_data_get_none(site):
     sees_data = f"os.path.exists('{site.path}/data/patients.csv')"
     site.write("program/rule.py", f"import os\nassert not {sees_data}\ndef first(vectors): return vectors[0]\n")
     site.edit("steps: 4", "steps: 4, aggregation: 'python:program/rule.py:first'")
-    site.trial()
+    site.trial("--allow-path data")
     site.edit("id: server-0", "id: server-0, data: none")
     site.propose(f"assert {sees_data} == (os.environ['BYZSGD_NODE'] == 'worker-0')", "assert task.worker")
-    assert "FAILED" not in site.launch("--allow-path data")
+    assert "FAILED" not in site.launch()
 
 
 def test_a_report_is_private_or_fit_to_send(site):

@@ -22,10 +22,7 @@ import threading
 
 PR_SET_CHILD_SUBREAPER = 36
 # chmod comes first, since find cannot enter a closed directory. $0 matches the links that workspace.py has made.
-SWEEP = r"""
-chmod -R u+rwX,a-s,go-w "$@"
-find "$@" ! -type f,d \( -lname "$0" -o -printf 'warning: removed the link or special file %p\n' \) -delete >&2
-"""
+SWEEP = r'chmod -R u+rwX,a-s,go-w "$@"; find "$@" ! -type f,d \( -lname "$0" -o -printf . \) -delete'
 
 
 def run(command: list[str]) -> int:
@@ -63,13 +60,16 @@ def withdraw(output: str, unchecked: str) -> None:
         sys.exit(f"{unchecked} is in the way of {output}: delete it")
 
 
-def sweep(paths: list[str], data_links: str) -> None:
+def sweep(bubblewrap: str, paths: list[str], data_links: str) -> int:
+    """Returns the number of removed files, without the links to the data."""
     # In a new sandbox, no link can lead the sweep to other files.
-    command = ["bwrap", "--unshare-user", "--ro-bind", "/", "/"]
+    command = [bubblewrap, "--unshare-user", "--ro-bind", "/", "/"]
     for path in paths:
         command += ["--bind", path, path]
-    if paths and subprocess.call([*command, "/bin/sh", "-c", SWEEP, data_links, *paths]) != 0:
-        sys.exit("cannot check the files that the program has written: do not use them")
+    result = subprocess.run([*command, "/bin/sh", "-c", SWEEP, data_links, *paths], capture_output=True)
+    if result.returncode != 0:
+        sys.exit(f"cannot check the files that the program has written, so do not use them: {result.stderr[:200]!r}")
+    return len(result.stdout)
 
 
 def main() -> int:
@@ -80,9 +80,12 @@ def main() -> int:
     if output:
         withdraw(output, order["unchecked"])
     status = run(sys.argv[2:])
-    sweep([os.path.realpath(path) for path in order["writable"]], order["data_links"])
+    paths = [os.path.realpath(path) for path in order["writable"]]
+    removed = sweep(sys.argv[2], paths, order["data_links"]) if paths else 0
     if output:
         os.rename(order["unchecked"], output)
+    if removed:
+        print(f"warning: links and special files of the program were removed: {removed}", file=sys.stderr)
     return status
 
 

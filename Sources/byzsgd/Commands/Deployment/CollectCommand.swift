@@ -65,7 +65,9 @@ struct CollectCommand: Command {
   private func source(_ argument: String, in topology: Topology) throws -> RunCollection.Source {
     let sites = topology.sites.map(\.name)
     let parts = argument.split(separator: "=", maxSplits: 1).map(String.init)
-    if parts.count == 2, sites.contains(parts[0]) { return RunCollection.Source(path: parts[1], site: parts[0]) }
+    if parts.count == 2, (try? topology.nodes(ofSite: parts[0])) != nil {
+      return RunCollection.Source(path: parts[1], site: parts[0])
+    }
     let known = "the topology's sites are: \(sites.isEmpty ? "none" : sites.map { $0.shown() }.joined(separator: ", "))"
     // The name of a directory may contain an equals sign, too.
     try require(parts.count < 2 || isDirectory(argument), "\(argument): there is no such site; \(known)")

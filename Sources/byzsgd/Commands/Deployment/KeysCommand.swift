@@ -104,7 +104,7 @@ struct KeysCommand: Command {
     let assignment = try checkingUsage { try KeyAssignment(file: path, directory: directory, nodes: nodes) }
     try checkingUsage(assignment.write)
     for key in assignment.newKeys { Authorship.record(key, in: path) }
-    if nodes == nil, assignment.topology?.code().isEmpty == false, !Authorship.hasWritten(path) {
+    if !assignment.newKeys.isEmpty, assignment.topology?.code().isEmpty == false, !Authorship.hasWritten(path) {
       note(
         "note: with all keys, the program counts as your own, and runs WITHOUT a sandbox. If others have proposed it, "
           + "begin again in a new directory, with --site")

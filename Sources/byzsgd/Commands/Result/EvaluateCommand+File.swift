@@ -18,7 +18,9 @@ extension EvaluateCommand {
       let file = try ExportedFile(path: model)
       guard let program else {
         note(try file.text())
-        throw UsageFailure(description: "after \(model), name the topology of its run, or its Python program")
+        throw UsageFailure(
+          description:
+            "after \(model), name the topology of its run, or its Python program, with --sandbox if others wrote it")
       }
       var topology = try self.topology(at: program, seed: file.seed)
       if let own = topology.model.python {

@@ -66,7 +66,7 @@ struct LaunchCommand: Command {
     }
     if selection.testLinks && site == nil { throw ValidationError("--test-links needs --site") }
     if let wait = selection.wait, !selection.testLinks || !(5...1_000_000 ~= wait) {
-      throw ValidationError("--wait is only for --test-links, and must be from 5 to 1000000 seconds")
+      throw ValidationError("--wait must be from 5 to 1000000 seconds, and needs --test-links")
     }
     try options.hosts.check(over: over)
   }
