@@ -31,9 +31,9 @@ package struct Sandbox: Sendable {
   private let hasNetwork: Bool
 
   /// With its directory, since the warden has the PATH of the sandbox.
-  private static let bubblewrap =
+  private static let bubblewrap: String =
     ProcessInfo.processInfo.environment["PATH", default: ""].split(separator: ":").map { "\($0)/bwrap" }
-    .first { access($0, X_OK) == 0 } ?? "bwrap"
+    .first(where: FileManager.default.isExecutableFile) ?? "bwrap"
   private static let system = ["/usr", "/sys", "/opt/rocm"]
   /// These are links into /usr on most systems.
   private static let systemLinks = ["/bin", "/sbin", "/lib", "/lib64"]

@@ -126,7 +126,7 @@ private struct Evidence {
       return row(failure.state, text, turn: turn)
     }
     let isOwn = views[node] != nil
-    if !isOwn, views.values.contains(where: { $0.own[node] != nil }), support(of: node) >= -liars {
+    if !isOwn, views.values.contains(where: { $0.own[node] != nil }) {
       return row(.connected, "connected with the same terms")
     }
     // Only partners can tell whether the own port is open, and only servers have links with workers.
