@@ -135,9 +135,9 @@ import Testing
       node.waits(
         for:
           "needs 4 of 5 servers; all peers are silent: check the network of this host, and whether the other nodes "
-          + "run: server-0 (tcp://127.0.0.1:"
+          + "run: server-0 refuses connections"
       ))
-    #expect(node.waits(for: "refuses connections"))
+    #expect(node.waits(for: "(tcp://127.0.0.1:"))
     node.process.interrupt()
     #expect(try node.wait().status == 130)
   }

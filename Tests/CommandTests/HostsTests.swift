@@ -79,7 +79,7 @@ import Testing
     // The others wait at the end for a node whose Python starts late.
     let result = try hosts.launch(
       "--set", "model={python: \(program)}", "--set", "training.steps=60", "--set", "faults={}", "--set",
-      "quorum.linger_ms=60000"
+      "quorum.linger_ms=60000", "--no-sandbox"
     ).wait()
     try #require(result.status == 0, "\(result.errors)")
     let summary = try hosts.files.summary()
@@ -168,7 +168,7 @@ import Testing
       "--run-directory", hosts.files.path)
     #expect(
       result.status == 64 && result.errors.contains("server-1: the address belongs to another host")
-        && result.errors.contains("pass --over ssh"), "\(result.errors)")
+        && result.errors.contains("--over ssh if all hosts are yours"), "\(result.errors)")
   }
 
   @Test(arguments: [

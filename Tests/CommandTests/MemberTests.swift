@@ -217,7 +217,7 @@ import Testing
       workers: {nodes: [{id: worker-0, site: north}, {id: worker-1}, {id: worker-2, work: 0.25}]}
       quorum: {linger_ms: 60000}
       """, to: "validates.yaml")
-    let result = try succeed("launch", topology, "--run-directory", files.path)
+    let result = try succeed("launch", topology, "--run-directory", files.path, "--no-sandbox")
     let summary = try files.summary()
     // Each step adds the mean of 4, 8 and 12.
     #expect(summary.loss == 80)
