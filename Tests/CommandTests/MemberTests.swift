@@ -239,7 +239,8 @@ import Testing
     try directory.write(
       String(contentsOfFile: program, encoding: .utf8).replacing("index < 2", with: "index == 1"), to: "validates.py")
     try succeed(
-      "resume", files.path, "--topology", topology, "--set", "training.steps=12", "--set", "workers.nodes.0.site=south")
+      "resume", files.path, "--topology", topology, "--set", "training.steps=12", "--set", "workers.nodes.0.site=south",
+      "--no-sandbox")
     #expect(try files.summary().workers.map(\.validation?.step) == [nil, 12, nil])
   }
 }
