@@ -82,7 +82,7 @@ private struct Evidence {
   let topology: Topology
   let ownSite: String
 
-  /// So many claims alone never decide whose turn it is.
+  /// So many claims alone never decide whose turn it is. Fewer suffice if they confirm what this host sees.
   private var liars: Int { topology.quorums.servers.byzantine }
 
   /// Why one of the host's nodes has no link with `node`.

@@ -38,6 +38,7 @@ final class ProxyRelay: Sendable {
     var streams: [Stream] = []
     /// After a rejected login, the next one waits: many can lock an account.
     var nextAttempt = ContinuousClock.now
+    var rejectedLogins = 0
     var isEnded = false
   }
 
@@ -118,6 +119,7 @@ final class ProxyRelay: Sendable {
         state.streams = [local, remote]
         state.failure = nil
         state.working = address
+        state.rejectedLogins = 0
         return true
       }
       guard isNewest else { return }
@@ -175,7 +177,10 @@ final class ProxyRelay: Sendable {
     case 407 where proxy.login == nil:
       throw condition(.proxyLogin, "answers 407; export https_proxy=http://USER:PASSWORD@\(proxy.address.authority)")
     case 407:
-      state.withLock { $0.nextAttempt = .now + .seconds(300) }
+      state.withLock {
+        $0.rejectedLogins += 1
+        $0.nextAttempt = .now + .seconds($0.rejectedLogins == 1 ? 15 : 300)
+      }
       throw condition(.proxyLogin, "answers 407 to the Basic login from your environment")
     default:
       throw condition(status >= 500 ? .proxyFails : .proxyForbids, "answers \(status) for \(target.authority)")
