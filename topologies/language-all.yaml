@@ -8,7 +8,7 @@ training:
   steps: 6
   local_steps: 3                  # of the program's own optimizer, before a worker sends how far it came
   batch: 4
-  precision: bfloat16             # of what travels; servers keep the model in float32
+  precision: int8                 # of what travels; servers keep the model in float32
   gather_every: 2
   evaluate_every: 3
 servers: {count: 5, byzantine: 1}

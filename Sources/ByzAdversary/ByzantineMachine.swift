@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzProtocol
 
 /// A faulty node: an honest machine whose events and actions pass through one or more faults.
@@ -8,9 +9,11 @@ struct ByzantineMachine: Machine {
   private var honest: any Machine
   private let initial: any Machine
   private var faults: [any Fault]
+  private let configuration: ProtocolConfiguration
 
   /// - Parameter honest: a machine that has not handled any event.
-  init(_ honest: any Machine, playing faults: [any Fault]) {
+  init(_ honest: any Machine, playing faults: [any Fault], in configuration: ProtocolConfiguration) {
+    self.configuration = configuration
     self.honest = honest
     initial = honest
     self.faults = faults
@@ -48,7 +51,22 @@ struct ByzantineMachine: Machine {
       if case .timer(.fault) = event { continue }
       actions += rewritten(honest.handle(event, at: time), from: 0)
     }
-    return actions
+    return configuration.isQuantized ? actions.map(quantized) : actions
+  }
+
+  /// Faults compute with floats, which receivers would drop where they expect a quantized vector.
+  private func quantized(_ action: Action) -> Action {
+    guard case .send(let message, let receivers) = action, let step = message.step, let vector = message.vector,
+      vector.count == configuration.dimension
+    else { return action }
+    var rounded: Vector { vector.quantized(as: configuration.quantization(at: step)) }
+    return switch message {
+    case .vector(.momentum, _, _): .send(.vector(.momentum, step: step, rounded), to: receivers)
+    case .delta: .send(.delta(step: step, rounded), to: receivers)
+    case .input(let instance, _, let author) where instance.kind == .momentum:
+      .send(.input(instance, rounded, of: author), to: receivers)
+    default: action
+    }
   }
 
   private mutating func rewritten(_ actions: [Action], from first: Int) -> [Action] {

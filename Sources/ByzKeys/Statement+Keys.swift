@@ -14,7 +14,7 @@ extension Statement {
       switch subject {
       case .vector(let kind, let step): "\(kind.signedName) \(step) in generation \(generation)"
       case .incarnation: "beginning"
-      case .finalModel(let precision): "final \(precision.rawValue) model in generation \(generation)"
+      case .finalModel: "final float32 model in generation \(generation)"
       }
     return Array("byzsgd \(run.hexadecimal): \(what) of \(author) is \(hash.bytes.hexadecimal)".utf8)
   }

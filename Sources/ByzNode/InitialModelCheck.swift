@@ -43,8 +43,7 @@ struct InitialModelCheck {
   ) {
     guard model.count == topology.model.dimension, checked.insert(server).inserted else { return }
     thread.perform { [topology, logger] _ in
-      guard let exact = try? topology.model.initialParameters(seed: topology.seed),
-        case let own = topology.protocolConfiguration.encoding.rounded(exact),
+      guard let own = try? topology.model.initialParameters(seed: topology.seed),
         let difference = topology.model.tensors.difference(between: own, and: model)
       else { return }
       logger.warning("the initial model of \(server) differs from that of the program here: \(difference)")

@@ -7,16 +7,16 @@ extension Vector {
     return known == 0 ? scan { _ in } : known == 1
   }
 
-  /// Passes the elements to `body` in pieces, and returns `isFinite`. That costs little while a piece is in the cache.
+  /// Passes `storedBytes` to `body` in pieces, and returns `isFinite`. That costs little while a piece is in the cache.
   @discardableResult package func scan(_ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    let length = 16_384
-    var isFinite = true
-    for start in stride(from: 0, to: count, by: length) {
-      let piece = start..<min(count, start + length)
-      withElements(of: [self], in: piece) { rows in
-        body(UnsafeRawBufferPointer(start: rows[0], count: 4 * piece.count))
-        isFinite = isFinite && byz_is_finite(byz_best_instructions(), rows[0], piece.count)
-      }
+    let length = 1 << 16
+    var isFinite = quantization.map(isFinite(as:)) ?? true
+    for start in stride(from: 0, to: storedBytes.count, by: length) {
+      let piece = UnsafeRawBufferPointer(rebasing: storedBytes[start...].prefix(length))
+      body(piece)
+      guard isFinite, quantization == nil else { continue }
+      let elements = piece.assumingMemoryBound(to: Float.self)
+      isFinite = byz_is_finite(byz_best_instructions(), elements.baseAddress, elements.count)
     }
     finiteness.store(isFinite ? 1 : 2, ordering: .relaxed)
     return isFinite
@@ -84,14 +84,14 @@ extension Vector {
 }
 
 extension Vector {
-  /// The elements in `range`, without a copy.
+  /// The elements in `range`. They are copied only if the vector is quantized, and they are not all of its blocks.
   public func part(_ range: Range<Int>) -> Vector {
     precondition(range.lowerBound >= 0 && range.upperBound <= count, "\(range) is not a part of \(count) elements")
     guard range.count < count else { return self }
-    if halves == 0 { return Vector(borrowing: base + 4 * range.lowerBound, count: range.count, halves: 0, owner: self) }
-    // Elements after those in half precision are few, and need not be aligned.
-    guard range.upperBound <= halves, !range.isEmpty else { return decoding(range) }
-    return Vector(borrowing: base + 2 * range.lowerBound, count: range.count, halves: range.count, owner: self)
+    guard var format = quantization else { return Vector(at: base + 4 * range.lowerBound, count: range.count, owner: self) }
+    guard range == 0..<count - format.exactCount else { return decoding(range) }
+    format.exactCount = 0
+    return Vector(at: base, count: range.count, quantization: format, owner: self)
   }
 
   /// All elements but the last `length`, without a copy: the trained parameters, if the others are a model's
@@ -109,8 +109,9 @@ extension Vector {
   /// The elements of both vectors, one after the other.
   public func joined(with other: Vector) -> Vector {
     Vector(uninitialized: count + other.count) { result in
-      withUnsafeBufferPointer { _ = result.update(fromContentsOf: $0) }
-      other.withUnsafeBufferPointer { _ = result[count...].update(fromContentsOf: $0) }
+      guard let target = result.baseAddress else { return }
+      decode(0..<count, to: target)
+      other.decode(0..<other.count, to: target + count)
     }
   }
 }

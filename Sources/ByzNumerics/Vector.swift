@@ -6,17 +6,18 @@ import Synchronization
 /// Its memory is its own, aligned to 64 bytes, or borrowed from an owner that it retains, such as a received message.
 /// So retained steps, outgoing messages and aggregations use one vector without copies.
 ///
-/// In a process with a `VectorStore`, a large vector is a file, and stays in half precision if it has travelled so.
+/// A quantized vector keeps the bytes in which it travels. These are what nodes hash, sign, keep and forward. In a
+/// process with a `VectorStore`, a large vector is a file.
 public final class Vector: @unchecked Sendable {  // Safe: the memory never changes once it is shared.
   /// The number of elements, d.
   public let count: Int
 
-  /// The elements. The first `halves` of them have two bytes each.
   let base: UnsafeRawPointer
-  let halves: Int
+  /// Nil if the elements are stored as floats.
+  package let quantization: Quantization?
   /// Nil if the vector owns its memory.
   private let owner: AnyObject?
-  /// For code that needs all elements of a vector in half precision at once.
+  /// For code that needs all elements of a quantized vector at once.
   private let decoding = Mutex<Vector?>(nil)
   /// 1 if all elements are finite, 2 if not, 0 if not computed yet.
   let finiteness = Atomic<UInt8>(0)
@@ -24,7 +25,7 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   let normBits = Atomic<UInt64>(unknownNorm)
   /// The bits of a NaN that no sum of squares produces.
   static let unknownNorm = UInt64.max
-  /// The cryptographic hash of the elements; nil if not computed yet.
+  /// The cryptographic hash of `storedBytes`; nil if not computed yet.
   package let knownHash = Mutex<SIMD4<UInt64>?>(nil)
   /// 0 until `identity` is needed.
   private let identityBits = Atomic<UInt64>(0)
@@ -37,25 +38,26 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   package init(uninitialized count: Int, writing body: (UnsafeMutableBufferPointer<Float>) throws -> Void) rethrows {
     let file = VectorStore.current?.makeFile(byteCount: 4 * count)
     let lease = file != nil ? nil : SlotFile.shared.withLock { $0?.count == count ? $0?.allocate() : nil }
-    let memory = file?.bytes.baseAddress ?? lease?.base ?? MemoryPool.allocate(max(count, 1) * 4)
+    let memory = file?.bytes.baseAddress ?? lease?.base ?? MemoryPool.allocate(4 * count)
     let buffer = UnsafeMutableBufferPointer(start: memory.bindMemory(to: Float.self, capacity: count), count: count)
     if fillsWithNaNs { buffer.initialize(repeating: .nan) }
     self.count = count
     base = UnsafeRawPointer(memory)
-    halves = 0
+    quantization = nil
     owner = file as AnyObject? ?? lease
     try body(buffer)
   }
 
   /// Makes a vector in memory that `owner` keeps alive and unchanged, aligned for `Float`.
   public convenience init(borrowing base: UnsafePointer<Float>, count: Int, owner: AnyObject) {
-    self.init(borrowing: UnsafeRawPointer(base), count: count, halves: 0, owner: owner)
+    self.init(at: base, count: count, owner: owner)
   }
 
-  init(borrowing base: UnsafeRawPointer, count: Int, halves: Int, owner: AnyObject) {
+  /// - Parameter owner: keeps the memory alive; nil to take over memory of the `MemoryPool`.
+  package init(at base: UnsafeRawPointer, count: Int, quantization: Quantization? = nil, owner: AnyObject?) {
     self.count = count
     self.base = base
-    self.halves = halves
+    self.quantization = quantization
     self.owner = owner
   }
 
@@ -70,20 +72,21 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   /// The vector's slot in a `SlotFile`; nil if it has none.
   var lease: SlotFile.Lease? { owner as? SlotFile.Lease }
 
-  /// The elements as they are stored: in half precision or not. Valid as long as the vector lives.
-  package var storedBytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: 4 * count - 2 * halves) }
+  /// The elements as they are stored and sent. Valid as long as the vector lives.
+  package var storedBytes: UnsafeRawBufferPointer {
+    UnsafeRawBufferPointer(start: base, count: quantization?.byteCount(elements: count) ?? 4 * count)
+  }
 
   /// The file that has exactly `storedBytes`; nil if there is none.
   package var file: VectorFile? { (owner as? VectorFile).flatMap { $0.bytes.count == storedBytes.count ? $0 : nil } }
 
   deinit {
-    if owner == nil { MemoryPool.deallocate(UnsafeMutableRawPointer(mutating: base), max(count, 1) * 4) }
+    if owner == nil { MemoryPool.deallocate(UnsafeMutableRawPointer(mutating: base), storedBytes.count) }
   }
 
   public subscript(index: Int) -> Float {
     precondition(index >= 0 && index < count, "index \(index) outside a vector of \(count) elements")
-    if index < halves { return Float(bitPattern: UInt32(base.load(fromByteOffset: 2 * index, as: UInt16.self)) << 16) }
-    return base.loadUnaligned(fromByteOffset: 4 * index - 2 * halves, as: Float.self)
+    return floats[index]
   }
 
   /// A copy, for tests and small vectors.
@@ -97,13 +100,16 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
     return isNew ? new : known
   }
 
-  /// Gives `body` access to the elements. A vector in half precision keeps a decoded copy from then on, which
+  /// Gives `body` access to the elements. A quantized vector keeps a decoded copy from then on, which
   /// `withElements(of:in:_:)` and `decoded` avoid.
   public func withUnsafeBufferPointer<Result>(
     _ body: (UnsafeBufferPointer<Float>) throws -> Result
   ) rethrows -> Result {
-    let start = (halves == 0 ? base : keptDecoding.base).assumingMemoryBound(to: Float.self)
-    return try withExtendedLifetime(self) { try body(UnsafeBufferPointer(start: start, count: count)) }
+    try withExtendedLifetime(self) { try body(UnsafeBufferPointer(start: floats, count: count)) }
+  }
+
+  private var floats: UnsafePointer<Float> {
+    (quantization == nil ? base : keptDecoding.base).assumingMemoryBound(to: Float.self)
   }
 
   private var keptDecoding: Vector {
@@ -114,10 +120,10 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
     }
   }
 
-  /// Lets `body` change the elements of `vectors`, which are in full precision. No other code may refer to them.
+  /// Lets `body` change the elements of `vectors`, which are not quantized. No other code may refer to them.
   package static func overwrite(_ vectors: [Vector], _ body: ([UnsafeMutablePointer<Float>]) -> Void) {
     for vector in vectors {
-      precondition(vector.halves == 0, "a vector in half precision cannot be overwritten")
+      precondition(vector.quantization == nil, "a quantized vector cannot be overwritten")
       vector.finiteness.store(0, ordering: .relaxed)
       vector.identityBits.store(0, ordering: .relaxed)
       vector.normBits.store(unknownNorm, ordering: .relaxed)
@@ -133,17 +139,14 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
 private let fillsWithNaNs = getenv("BYZSGD_FILL_WITH_NANS") != nil
 
 extension Vector: Hashable {
-  /// Compares bits: 0 and -0 differ, equal NaNs do not.
+  /// Compares formats and bits: 0 and -0 differ, equal NaNs do not.
   public static func == (left: Vector, right: Vector) -> Bool {
     if left === right { return true }
-    guard left.count == right.count else { return false }
-    guard left.halves == right.halves else { return left.decoded == right.decoded }
+    guard left.count == right.count, left.quantization == right.quantization else { return false }
     return memcmp(left.base, right.base, left.storedBytes.count) == 0
   }
 
-  public func hash(into hasher: inout Hasher) {
-    decoded.withUnsafeBufferPointer { hasher.combine(bytes: UnsafeRawBufferPointer($0)) }
-  }
+  public func hash(into hasher: inout Hasher) { hasher.combine(bytes: storedBytes) }
 }
 
 extension Vector: CustomStringConvertible {

@@ -82,14 +82,14 @@ package final class VectorStore: Sendable {
       let copy = makeFileOnDisk(byteCount: file.bytes.count), let base = copy.bytes.baseAddress
     else { return vector }
     copy.bytes.copyMemory(from: vector.storedBytes)
-    return Vector(borrowing: base, count: vector.count, halves: vector.halves, owner: copy)
+    return Vector(at: base, count: vector.count, quantization: vector.quantization, owner: copy)
   }
 
   /// A vector in a file that is never reused, written by `body`; nil after setting `failure`.
   package func makeVectorOnDisk(count: Int, _ body: (UnsafeMutableBufferPointer<Float>) -> Void) -> Vector? {
     guard let file = makeFileOnDisk(byteCount: 4 * count), let base = file.bytes.baseAddress else { return nil }
     body(file.bytes.bindMemory(to: Float.self))
-    return Vector(borrowing: base, count: count, halves: 0, owner: file)
+    return Vector(at: base, count: count, owner: file)
   }
 
   private func borrowMemory(byteCount: Int) -> VectorFile? {

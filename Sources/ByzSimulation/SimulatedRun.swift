@@ -28,7 +28,6 @@ public final class SimulatedRun {
   private var progress: RunProgress
   private var now = VirtualTime.start
   private let common = CommonExamples()
-  private let encoding: VectorEncoding
   /// By the data directory of a server (nil for the common data), followed by its own arguments.
   private var evaluators: [[String?]: any Evaluator] = [:]
   private var failedEvaluators: Set<NodeID> = []
@@ -52,7 +51,6 @@ public final class SimulatedRun {
     self.display = display
     progress = RunProgress(of: topology, in: directory)
     noise = HonestNoise(in: topology)
-    encoding = topology.protocolConfiguration.encoding
     for node in topology.quorums.nodeIDs {
       let clock = NodeClock.virtual { [unowned self] in now.seconds }
       records[node] = try NodeRecord(of: node, in: topology, directory: directory, clock: clock)
@@ -228,10 +226,7 @@ extension SimulatedRun {
     noise.note(event)
     switch event.what {
     case .sent(let message, let receivers):
-      for receiver in receivers {
-        traffic[node, default: TrafficCounters()].countSent(
-          message, payloadBytes: encoding.payloadBytes(of: message, to: receiver.role))
-      }
+      for _ in receivers { traffic[node, default: TrafficCounters()].countSent(message) }
     case .rejected(let sender, let reason):
       traffic[node, default: TrafficCounters()].countDropped(from: sender, reason.rawValue)
     case .reported(let report):

@@ -20,8 +20,8 @@ extension Swarm {
     topology.settings.kind = .agreed
     topology.settings.deltaMilliseconds = own.pick([2, 10, 50])
     topology.settings.memoryCheckEvery = own.pick([1, 2, 3])
+    own.drawPrecision(of: &topology)
     guard topology.agreesOnInputs else { return topology }
-    topology.training.precision = own.pick([.float32, .float32, .bfloat16])
     let hostile = topology.schedule
     let kind = own.integer(0...9)
     if kind < 8 { own.makeTimely(&topology, hasFailures: kind >= 6) }
@@ -41,6 +41,13 @@ extension Draw {
     return Quorums(
       servers: servers, workers: (workers, byzantineWorkers),
       workerQuorum: happens(0.8) ? nil : 2 * byzantineWorkers + 1)
+  }
+
+  mutating func drawPrecision(of topology: inout Topology) {
+    topology.training.precision = pick(Precision.allCases)
+    // A block is larger than these tiny models, and should take the time that was drawn for one.
+    let growth = Double(topology.protocolConfiguration.momentumBytes) / Double(topology.vectorBytes)
+    topology.schedule.bandwidth? *= growth
   }
 
   /// A number of steps. Most runs are short, since the start and the end have the most special cases.
@@ -138,7 +145,9 @@ extension Draw {
         let withholding = Specification(name: "withheld-models", parameters: ["share": pick([0, 0.5, 1])])
         let last =
           node.role == .server && happens(0.5) ? [pick([withholding, Specification(name: "early-votes")])] : []
-        topology.faults[node] = FaultSpecification(claim + (kept.isEmpty ? others : kept) + [attack] + last)
+        let attacksDeltas = topology.training.precision != .float32 && node.role == .server && happens(0.4)
+        let ending = attacksDeltas ? [Specification(name: "false-deltas")] : last
+        topology.faults[node] = FaultSpecification(claim + (kept.isEmpty ? others : kept) + [attack] + ending)
       }
     }
   }

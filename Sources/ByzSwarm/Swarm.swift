@@ -53,7 +53,10 @@ public enum Swarm {
     case .synchronous: return synchronousScenario(seed: seed, steps: steps)
     case .agreed: return agreeingScenario(seed: seed, steps: steps, servers: servers)
     case .paper: return scenario(seed: seed, steps: steps)
-    case .hostile: return scenario(seed: seed, steps: steps ?? draw.length(), isAgreed: true, servers: servers)
+    case .hostile:
+      var topology = scenario(seed: seed, steps: steps ?? draw.length(), isAgreed: true, servers: servers)
+      draw.drawPrecision(of: &topology)
+      return topology
     case .mixed:
       let kind: Kind = draw.happens(0.7) ? .agreed : draw.pick([.paper, .synchronous, .hostile])
       return scenario(of: kind, seed: seed, steps: steps ?? draw.length())

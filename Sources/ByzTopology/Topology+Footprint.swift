@@ -77,11 +77,11 @@ extension Topology {
   /// Python with PyTorch, without a GPU.
   private static let pythonBytes = 300e6
 
-  /// The size of a vector between servers and workers, as a share of one in full precision.
-  private var travelling: Double { training.precision == .bfloat16 ? 0.5 : 1 }
+  /// The size of a momentum, as a share of a vector in full precision.
+  private var travelling: Double { Double(protocolConfiguration.momentumBytes) / Double(max(1, vectorBytes)) }
 
-  /// The size of the rounded copy that a node makes of what it sends, in the same unit.
-  private var rounded: Double { training.precision == .bfloat16 ? 0.5 : 0 }
+  /// The size of the quantized momentum or delta that a node makes, in the same unit.
+  private var rounded: Double { protocolConfiguration.isQuantized ? travelling : 0 }
 
   private var retained: Double { Double(protocolConfiguration.settings.retainedSteps) }
 
@@ -100,7 +100,8 @@ extension Topology {
     counts.received = 2 * workers * travelling + gathered
     counts.computed = results + remembered
     // The models of R steps and of their gathers, and one that is being evaluated.
-    counts.retained = retained * (1 + rounded) + (retained * gathersPerStep).rounded(.up) + 1
+    counts.retained = retained + (retained * gathersPerStep).rounded(.up) + 1
+    counts.retained += rounded * Double(protocolConfiguration.retainedDeltas)
     if protocolConfiguration.hasFewServers { counts.retained += Double(Checkpoint.kept) }
     counts.transientPerStep =
       workers * travelling + results + rounded + remembered + gathersPerStep * (gathered + 1 + remembered)
@@ -110,17 +111,18 @@ extension Topology {
 
   /// In vectors of full precision.
   private var workerVectors: Footprint {
-    let models = Double(quorums.servers.count) * travelling
+    let models = Double(quorums.servers.count)
     // The median, the gradient, and the momentum.
     let results = 3 + rounded
     var counts = Footprint()
     // Signed models are kept until the next ones have arrived. Equal ones are kept once, and are their own median. All
     // servers send the first and the last model whole.
-    let kept = agreesOnInputs ? travelling : models
+    let kept = agreesOnInputs ? 1 : models
     counts.received = models + (areVectorsSigned ? kept : 0)
     counts.computed = results + 1
     counts.retained = retained * travelling
-    let wholeModels = Double(quorums.servers.byzantine + 1) * travelling
+    // From deltas, a worker computes one model.
+    let wholeModels = Double(quorums.servers.byzantine + 1) * travelling + (rounded > 0 ? 1 : 0)
     counts.transientPerStep = agreesOnInputs ? wholeModels + results - 1 : models + results
     counts.retainedPerStep = travelling
     return counts
@@ -169,6 +171,8 @@ extension Topology {
     let extra = InstanceID.extraSteps(dimension: model.dimension)
     let steps = retained + extra + 2 * (2 + extra) * quorums.servers.byzantine
     let inputs = agreeing ? quorums.nodeIDs.count * steps : 0
-    return Double(vectorBytes) * Double(peers * (2 + queued + 2 * (2 * retained + 1)) + inputs)
+    // Deltas wait in a queue and in a chain, which has a base.
+    let deltas = rounded > 0 ? 1 + 2 * rounded * Double(retained + Precision.int4.vectorsPerModel) : 0
+    return Double(vectorBytes) * (Double(peers * (2 + queued + 2 * (2 * retained + 1)) + inputs) + Double(peers) * deltas)
   }
 }

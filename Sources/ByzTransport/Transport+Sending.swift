@@ -19,13 +19,11 @@ extension Transport {
       return true
     }
     let slot = message.slot(retaining: codec.retainedSteps)
-    let precision = codec.configuration.encoding
     var encodings: [Encoding: OutgoingMessage] = [:]
     for (peer, envelope) in session.send(message, signed, to: connected) {
-      let payloadBytes = precision.payloadBytes(of: envelope.message, to: peer.role)
-      counters.countSent(envelope.message, payloadBytes: payloadBytes)
+      counters.countSent(message)
       let isShared = links[peer]?.isShared ?? (listener?.isShared == true)
-      let encoding = Encoding(number: envelope.number, payloadBytes: payloadBytes, isShared: isShared)
+      let encoding = Encoding(number: envelope.number, isShared: isShared)
       let outgoing = try encodings[encoding] ?? encode(envelope, as: encoding, in: slot)
       encodings[encoding] = outgoing
       if let link = links[peer] {
@@ -64,7 +62,6 @@ extension Transport {
   /// What can differ between the receivers of one message.
   private struct Encoding: Hashable {
     let number: UInt32
-    let payloadBytes: Int
     let isShared: Bool
   }
 
@@ -73,14 +70,11 @@ extension Transport {
     codec.generation = envelope.generation
     let message = envelope.message
     let signature = envelope.signed?.signature ?? []
-    if encoding.isShared,
-      let reference = hostVectors.reference(toVectorOf: message, byteCount: encoding.payloadBytes, in: slot)
-    {
+    if encoding.isShared, let reference = hostVectors.reference(toVectorOf: message, in: slot) {
       return try OutgoingMessage(
         header: codec.header(of: message, number: encoding.number) + signature, payload: SharedBytes(reference))
     }
-    return try OutgoingMessage(
-      message, codec, number: encoding.number, payloadBytes: encoding.payloadBytes, signature: signature)
+    return try OutgoingMessage(message, codec, number: encoding.number, signature: signature)
   }
 
   func flush(toAccepted peer: NodeID) throws {

@@ -43,7 +43,7 @@ INLINE uint64_t byz_mixed(uint64_t number) {
 
 #if defined(__x86_64__)
 #define LANES 8
-#pragma clang attribute push(__attribute__((target("avx2"))), apply_to = function)
+#pragma clang attribute push(__attribute__((target("avx2,fma"))), apply_to = function)
 #define NAME(name) name##_avx2
 #include "Kernels.h"
 #undef NAME
@@ -52,7 +52,7 @@ INLINE uint64_t byz_mixed(uint64_t number) {
 #undef LANES
 #define LANES 16
 // Kernels are up to twice as fast with 512-bit registers, even on processors that reduce their clock rate for them.
-#pragma clang attribute push(__attribute__((target("avx2,avx512f,avx512vl"))), apply_to = function)
+#pragma clang attribute push(__attribute__((target("avx2,fma,avx512f,avx512vl"))), apply_to = function)
 #include "Kernels.h"
 #pragma clang attribute pop
 #undef NAME
@@ -64,7 +64,7 @@ enum byz_instructions byz_best_instructions(void) {
   if (answer == 0) {
     const char *wanted = getenv("BYZSGD_INSTRUCTIONS");
     int is_portable = wanted != NULL && strcmp(wanted, "portable") == 0;
-    int has_avx2 = __builtin_cpu_supports("avx2");
+    int has_avx2 = __builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma");
     int has_avx512 = has_avx2 && __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512vl");
     answer = 1 + (is_portable  ? byz_instructions_portable
                   : has_avx512 ? byz_instructions_avx512
@@ -84,11 +84,11 @@ enum byz_instructions byz_best_instructions(void) { return byz_instructions_port
 #define CALL(name, ...) ((void)instructions, name##_portable(__VA_ARGS__))
 #endif
 
-void byz_squared_distances(
-  enum byz_instructions instructions, const float *const *rows, size_t count, size_t wanted, size_t length,
-  double *scratch, double *squares
+void byz_pair_sums(
+  enum byz_instructions instructions, enum byz_pair_term term, const float *const *rows, size_t count, size_t wanted,
+  size_t length, double *scratch, double *sums
 ) {
-  CALL(squared_distances, rows, count, wanted, length, (doubles8 *)scratch, squares);
+  CALL(pair_sums, term, rows, count, wanted, length, (doubles8 *)scratch, sums);
 }
 
 void byz_moments(
@@ -128,18 +128,17 @@ bool byz_is_finite(enum byz_instructions instructions, const float *elements, si
   return CALL(is_finite, elements, length);
 }
 
-void byz_round_to_half(enum byz_instructions instructions, const float *elements, size_t length, float *result) {
-  CALL(round_to_half, elements, length, result);
-}
-
-void byz_write_half(
-  enum byz_instructions instructions, const float *elements, size_t length, unsigned short *result
+void byz_quantize(
+  enum byz_instructions instructions, int bits, uint64_t step, const float *elements, size_t length, void *blocks
 ) {
-  CALL(write_half, elements, length, result);
+  CALL(quantize, bits, step, elements, length, blocks);
 }
 
-void byz_read_half(enum byz_instructions instructions, const void *halves, size_t length, float *result) {
-  CALL(read_half, halves, length, result);
+void byz_dequantize(
+  enum byz_instructions instructions, int bits, uint64_t step, const void *blocks, size_t start, size_t length,
+  float *result
+) {
+  CALL(dequantize, bits, step, blocks, start, length, result);
 }
 
 void byz_median_in_registers(

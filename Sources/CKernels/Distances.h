@@ -13,18 +13,26 @@ static void NAME(widen)(const float *elements, size_t count, doubles8 *block) {
   block[whole] = last;
 }
 
-// Adds a block's part of the distances between `rows` <= 2 rows from `left` on and `count` <= 4 rows from `right` on.
-// The sums for each left row are `stride` apart. Several sums at a time hide the latency of additions.
-INLINE void NAME(add_squares)(
-  const doubles8 *left, int rows, const doubles8 *right, int count, size_t steps, double *squares, size_t stride
+// The product of two floats is exact in a double, so fusing it with the sum changes no bit.
+INLINE void NAME(add_product)(doubles8 *sum, const doubles8 *left, const doubles8 *right) {
+#pragma clang fp contract(fast)
+  *sum += *left * *right;
+}
+
+// Adds a block's part of the sums between `rows` <= 4 rows from `left` on and `count` <= 4 rows from `right` on. The
+// results for each left row are `stride` apart. Several sums at a time hide the latency of additions.
+INLINE void NAME(add_tile)(
+  enum byz_pair_term term, const doubles8 *left, int rows, const doubles8 *right, int count, size_t steps,
+  double *results, size_t stride
 ) {
-  doubles8 sums[2][4] = {0};
+  doubles8 sums[4][4] = {0};
   for (size_t step = 0; step < steps; step++) {
     UNROLL for (int column = 0; column < count; column++) {
       doubles8 other = right[column * STEPS + step];
       UNROLL for (int row = 0; row < rows; row++) {
         doubles8 difference = left[row * STEPS + step] - other;
-        sums[row][column] += difference * difference;
+        if (term == byz_pair_term_square) sums[row][column] += difference * difference;
+        if (term == byz_pair_term_product) NAME(add_product)(&sums[row][column], left + row * STEPS + step, &other);
       }
     }
   }
@@ -38,51 +46,54 @@ INLINE void NAME(add_squares)(
       + __builtin_shufflevector(fours[2], fours[3], 2, 3, 6, 7);
     doubles4 totals = __builtin_shufflevector(first, second, 0, 2, 4, 6)
       + __builtin_shufflevector(first, second, 1, 3, 5, 7);
-    UNROLL for (int column = 0; column < count; column++) squares[row * stride + column] += totals[column];
+    UNROLL for (int column = 0; column < count; column++) results[row * stride + column] += totals[column];
   }
 }
 
-// As add_squares, for any `count` of rows on the right.
+// Adds a block's part of the sums between `rows` rows from `first` on, and all of the `count` rows from `first` on.
 INLINE void NAME(add_rows)(
-  const doubles8 *left, int rows, const doubles8 *right, size_t count, size_t steps, double *squares, size_t stride
+  enum byz_pair_term term, const doubles8 *blocks, size_t first, int rows, size_t count, size_t steps, double *sums
 ) {
-  size_t column = 0;
+  const doubles8 *left = blocks + STEPS * first;
+  double *results = sums + count * first;
+  size_t column = first;
   for (; column + 4 <= count; column += 4) {
-    NAME(add_squares)(left, rows, right + STEPS * column, 4, steps, squares + column, stride);
+    NAME(add_tile)(term, left, rows, blocks + STEPS * column, 4, steps, results + column, count);
   }
   switch (count - column) {
-    case 1: NAME(add_squares)(left, rows, right + STEPS * column, 1, steps, squares + column, stride); break;
-    case 2: NAME(add_squares)(left, rows, right + STEPS * column, 2, steps, squares + column, stride); break;
-    case 3: NAME(add_squares)(left, rows, right + STEPS * column, 3, steps, squares + column, stride); break;
+    case 1: NAME(add_tile)(term, left, rows, blocks + STEPS * column, 1, steps, results + column, count); break;
+    case 2: NAME(add_tile)(term, left, rows, blocks + STEPS * column, 2, steps, results + column, count); break;
+    case 3: NAME(add_tile)(term, left, rows, blocks + STEPS * column, 3, steps, results + column, count); break;
   }
 }
 
-static void NAME(squared_distances)(
-  const float *const *rows, size_t count, size_t wanted, size_t length, doubles8 *scratch, double *squares
+INLINE void NAME(add_block)(
+  enum byz_pair_term term, const doubles8 *blocks, size_t count, size_t wanted, size_t steps, double *sums
 ) {
-  for (size_t index = 0; index < count * count; index++) squares[index] = 0;
+  // Only AVX-512 has the registers for four rows at a time.
+  size_t row = 0;
+  for (; LANES == 16 && row + 4 <= wanted; row += 4) NAME(add_rows)(term, blocks, row, 4, count, steps, sums);
+  for (; row < wanted; row++) NAME(add_rows)(term, blocks, row, 1, count, steps, sums);
+  for (; row < count; row++) {
+    NAME(add_tile)(term, blocks + STEPS * row, 1, blocks + STEPS * row, 1, steps, sums + count * row + row, 0);
+  }
+}
+
+static void NAME(pair_sums)(
+  enum byz_pair_term term, const float *const *rows, size_t count, size_t wanted, size_t length, doubles8 *scratch,
+  double *sums
+) {
+  for (size_t index = 0; index < count * count; index++) sums[index] = 0;
   for (size_t start = 0; start < length; start += byz_distance_block) {
     size_t rest = length - start;
     size_t inBlock = rest < byz_distance_block ? rest : byz_distance_block;
     for (size_t row = 0; row < count; row++) NAME(widen)(rows[row] + start, inBlock, scratch + STEPS * row);
     size_t steps = (inBlock + 7) / 8;
-    // Two rows at a time, with each other and with all later rows.
-    for (size_t first = 0; first < wanted && first + 2 <= count; first += 2) {
-      const doubles8 *left = scratch + STEPS * first;
-      double *sums = squares + count * first + first;
-      NAME(add_squares)(left, 1, left + STEPS, 1, steps, sums + 1, 0);
-      const doubles8 *others = left + 2 * STEPS;
-      size_t rest = count - first - 2;
-      // Two rows need more registers than four floats each, and are faster one after the other.
-      if (LANES == 4) {
-        NAME(add_rows)(left, 1, others, rest, steps, sums + 2, 0);
-        NAME(add_rows)(left + STEPS, 1, others, rest, steps, sums + count + 2, 0);
-      } else {
-        NAME(add_rows)(left, 2, others, rest, steps, sums + 2, count);
-      }
-    }
+    // With a constant term, the inner loop has no branch.
+    if (term == byz_pair_term_product) NAME(add_block)(byz_pair_term_product, scratch, count, wanted, steps, sums);
+    if (term == byz_pair_term_square) NAME(add_block)(byz_pair_term_square, scratch, count, wanted, steps, sums);
   }
   for (size_t first = 0; first < count; first++) {
-    for (size_t second = 0; second < first; second++) squares[count * first + second] = squares[count * second + first];
+    for (size_t second = 0; second < first; second++) sums[count * first + second] = sums[count * second + first];
   }
 }

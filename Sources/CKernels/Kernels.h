@@ -4,7 +4,6 @@
 #include "Combination.h"
 #include "Distances.h"
 #include "Finite.h"
-#include "Half.h"
 #include "Mean.h"
 #include "Median.h"
 #include "MedianByNetwork.h"
@@ -12,6 +11,7 @@
 #include "Momentum.h"
 #include "Norm.h"
 #include "Projection.h"
+#include "Quantization.h"
 #include "SortedFold.h"
 // It uses the sorts of SortedFold.h.
 #include "Guard.h"

@@ -42,6 +42,7 @@ extension Topology {
       topology.quorums = trusting
       topology.nodes = topology.nodes.filter { trusting.contains($0.key) }
       topology.settings.kind = .paper
+      topology.training.precision = .float32
       topology.rule = Average()
     }
   }

@@ -45,10 +45,24 @@ private let lengths = [0, 1, 7, 8, 9, 15, 16, 17, 33, 127, 128, 129, 130, 1000]
           var squares = [Double](repeating: .nan, count: count * count)
           withUnsafeTemporaryAllocation(byteCount: 8 * count * byz_distance_block, alignment: 64) { room in
             let blocks = room.baseAddress?.assumingMemoryBound(to: Double.self)
-            withElements(of: inputs) { byz_squared_distances(set, $0, count, count, length, blocks, &squares) }
+            withElements(of: inputs) { byz_pair_sums(set, .square, $0, count, count, length, blocks, &squares) }
           }
           #expect(squares.map(\.bitPattern) == expected, "\(kind), n = \(count), d = \(length), \(set)")
         }
+      }
+    }
+  }
+
+  /// The offsets are on both sides of the limit of the Gram form. A distance does not depend on the other vectors.
+  @Test(arguments: [0, 100, 900, 1100, 1e6] as [Float]) func aCommonOffsetCostsFewDigits(offset: Float) {
+    var generator = SeededGenerator(seed: 1)
+    let inputs = (0..<7).map { row in Vector((0..<5000).map { _ in generator.normal() + (row < 2 ? 0 : offset) }) }
+    let matrix = DistanceMatrix(squaredBetween: inputs)
+    for row in inputs.indices {
+      for column in inputs.indices {
+        let exact = squaredDistance(inputs[row], inputs[column])
+        #expect(abs(matrix[row, column] - exact) <= 1e-8 * exact)
+        #expect(matrix[row, column] == DistanceMatrix(squaredBetween: [inputs[column], inputs[row]])[0, 1])
       }
     }
   }

@@ -4,38 +4,35 @@ import Testing
 
 @testable import ByzAggregation
 
-/// Inputs that are files in half precision, and deviations that are overwritten.
+/// Inputs that are quantized, and deviations that are overwritten.
 @Suite struct StoredInputTests {
   private let context = AggregationContext(senders: Array(0..<7), threads: 2)
 
-  private func inputs() throws -> [Vector] {
-    let store = VectorStore(.init(directory: NSTemporaryDirectory()))
+  private func inputs() -> [Vector] {
     var generator = SeededGenerator(seed: 1)
     let numbers = Vector((0..<271_000).map { _ in generator.normal() })
-    return try (0..<7).map { index in
-      let file = try #require(store.makeFile(byteCount: 2 * 270_001))
-      numbers.part(index..<index + 270_001).writeHalf(to: file.bytes)
-      return Vector(halfIn: file)
+    return (0..<7).map { index in
+      numbers.part(index..<index + 270_001).quantized(as: Quantization(bits: index < 4 ? 8 : 4, step: 1))
     }
   }
 
   @Test func allRulesGiveTheSameBits() throws {
-    let half = try inputs()
-    let full = half.map(\.decoded)
+    let quantized = inputs()
+    let full = quantized.map(\.decoded)
     for entry in AggregationRules.all {
       let rule = try entry.make()
-      var ofHalf = RuleMemory()
+      var ofQuantized = RuleMemory()
       var ofFull = RuleMemory()
-      let found = rule.aggregate(half, tolerating: 1, in: context, updating: &ofHalf)
+      let found = rule.aggregate(quantized, tolerating: 1, in: context, updating: &ofQuantized)
       let expected = rule.aggregate(full, tolerating: 1, in: context, updating: &ofFull)
-      #expect(found.vector == expected.vector, "\(entry.name)")
-      #expect(ofHalf.lastingDeviations(of: 0..<7) == ofFull.lastingDeviations(of: 0..<7), "\(entry.name)")
+      #expect(found.vector.decoded == expected.vector, "\(entry.name)")
+      #expect(ofQuantized.lastingDeviations(of: 0..<7) == ofFull.lastingDeviations(of: 0..<7), "\(entry.name)")
     }
   }
 
   @Test func onlyDeviationsThatNoCopySharesAreOverwritten() throws {
     let rule = GuardedMinimumDiameterAveraging()
-    let inputs = try inputs()
+    let inputs = inputs()
     func addresses(in memory: RuleMemory) -> [ObjectIdentifier]? {
       memory.lastingDeviations(of: 0..<7)?.map { ObjectIdentifier($0) }
     }

@@ -119,28 +119,4 @@ import Testing
     #expect(try isOnDisk(spilled.file) == isSmall)
     #expect(store.spilled(spilled) === spilled)
   }
-
-  // MARK: Half precision
-
-  /// An odd number of elements in half precision leaves the exact ones unaligned.
-  @Test(arguments: [0, 3]) func aVectorInHalfPrecisionBehavesLikeItsDecoding(exact: Int) throws {
-    var generator = SeededGenerator(seed: 1)
-    let full = Vector((0..<270_000).map { _ in generator.normal() })
-    let store = VectorStore(.init(directory: directory.path))
-    let file = try #require(store.makeFile(byteCount: 2 * (full.count + exact)))
-    full.writeHalf(to: file.bytes, keeping: exact)
-    let half = Vector(halfIn: file, keeping: exact)
-    let rounded = full.roundedToHalf(keeping: exact)
-    #expect(half == rounded && half != full && half.hashValue == rounded.hashValue && half.file === file)
-    #expect(half.isFinite && half.norm == rounded.norm && half.distance(to: full) == rounded.distance(to: full))
-    #expect(half.adding(2, times: half) == rounded.adding(2, times: rounded))
-    #expect(half.projection(seed: 1) == rounded.projection(seed: 1) && half.isRoundedToHalf(keeping: exact))
-    for range in [0..<0, 1..<10, 5..<full.count - exact, full.count - 7..<full.count, full.count - 1..<full.count] {
-      #expect(half.part(range) == rounded.part(range) && half.part(range).file == nil, "\(range)")
-      #expect(range.suffix(9).allSatisfy { half[$0] == rounded[$0] })
-    }
-    #expect(half.elements == rounded.elements)
-    file.bytes.storeBytes(of: 0x7F80, toByteOffset: file.bytes.count - 2, as: UInt16.self)
-    #expect(!Vector(halfIn: file, keeping: exact).isFinite)
-  }
 }

@@ -20,10 +20,9 @@ import Testing
     }
   }
 
-  private func configuration(_ precision: Precision = .float32) -> ProtocolConfiguration {
+  private func configuration() -> ProtocolConfiguration {
     let settings = ProtocolSettings(kind: .agreed)
-    var training = TrainingParameters(steps: 3, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil)
-    training.precision = precision
+    let training = TrainingParameters(steps: 3, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil)
     return ProtocolConfiguration(
       quorums: Quorums(servers: (5, 1), workers: (4, 1)), training: training, settings: settings,
       rule: CoordinatewiseMedian(), dimension: 1)
@@ -36,9 +35,9 @@ import Testing
   }
 
   private func node(
-    _ machine: some Machine, reserved: Int = 0, persisted: [SignedStatement] = [], precision: Precision = .float32
+    _ machine: some Machine, reserved: Int = 0, persisted: [SignedStatement] = []
   ) -> SigningMachine {
-    SigningMachine(machine, configuration(precision), signing(reserved: reserved, persisted: persisted))
+    SigningMachine(machine, configuration(), signing(reserved: reserved, persisted: persisted))
   }
 
   private func finishing(with value: Float) -> Event { .gradient(step: 0, draw: 0, Vector([value]), loss: 0) }
@@ -57,7 +56,7 @@ import Testing
     let reserved: SigningPosition? = if case .reserve(let position)? = actions.first { position } else { nil }
     #expect(reserved == SigningPosition(step: 4))
     let signatures = persisted(actions)
-    #expect(signatures.map(\.statement) == [Statement(by: .server(0), of: .finalModel(.float32), Vector([7]).hash)])
+    #expect(signatures.map(\.statement) == [Statement(by: .server(0), of: .finalModel, Vector([7]).hash)])
     let expected: [Message] = [.statements(.finalModel, signatures), .vector(.model, step: 3, Vector([7]))]
     #expect(sent(actions) == expected)
     #expect(sent(server.handle(finishing(with: 7), at: .zero)) == expected)
@@ -89,7 +88,7 @@ import Testing
       if case .finish? = server.handle(event, at: .zero).last { true } else { false }
     }
     func signature(of index: Int) -> Event {
-      let statement = Statement(by: .server(index), of: .finalModel(.float32), Vector([7]).hash)
+      let statement = Statement(by: .server(index), of: .finalModel, Vector([7]).hash)
       return .received(.statements(.finalModel, [StubSigner().sign(statement)]), from: .server(index))
     }
     for event in [finishing(with: 7), signature(of: 1), .received(.done, from: .server(3)), signature(of: 2)] {
@@ -98,20 +97,12 @@ import Testing
     #expect(finishes(after: doTheyCome ? signature(of: 3) : .timer(.linger)))
   }
 
-  @Test func bothPrecisionsAreSigned() {
-    let exact = Vector([1.001])
-    var server = node(Finishing(checkpoints: [Checkpoint(step: 3, model: exact)]), precision: .bfloat16)
-    let statements = persisted(server.handle(finishing(with: 1), at: .zero)).map(\.statement)
-    #expect(statements.map(\.subject) == [.finalModel(.bfloat16), .finalModel(.float32)])
-    #expect(statements.map(\.hash) == [Vector([1]).hash, exact.hash])
-  }
-
   @Test func aWorkerKeepsOneSignatureOfEachServer() {
     var worker = node(StubMachine(id: .worker(0)))
     func keeps(_ signed: SignedStatement) -> Bool {
       persisted(worker.handle(.received(.statements(.finalModel, [signed]), from: .server(4)), at: .zero)) == [signed]
     }
-    let subject = Statement.Subject.finalModel(.float32)
+    let subject = Statement.Subject.finalModel
     #expect(!keeps(SignedStatement(by: .server(1), of: subject, 1)))
     #expect(!keeps(SignedStatement(by: .server(4), of: subject, 1, isGenuine: false)))
     #expect(!keeps(SignedStatement(by: .server(4), of: .vector(.model, step: 3), 1)))

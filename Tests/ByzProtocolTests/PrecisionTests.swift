@@ -4,79 +4,93 @@ import Testing
 
 @testable import ByzProtocol
 
-/// Vectors of one element in a run with half precision, which has no number between 1 and 1.0078125.
-struct PrecisionTests {
-  private let configuration: ProtocolConfiguration = {
-    var training = TrainingParameters(steps: 9, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil)
-    training.precision = .bfloat16
-    return ProtocolConfiguration(
-      quorums: Quorums(servers: (2, 0), workers: (1, 0)), training: training, settings: ProtocolSettings(),
-      rule: MinimumDiameterAveraging(), dimension: 1)
-  }()
+/// One server and one worker with `int8`. A model has two parameters and a statistic, and a step takes a second.
+@Suite struct PrecisionTests {
+  private static let start = Vector([0.001, 0.001, 0])
+  private let configuration: ProtocolConfiguration
+  private var server: ServerMachine
+  private var worker: WorkerMachine
+  private var step = 0
 
-  /// The vectors that `actions` send, with the role of their receivers.
-  private func sent(_ actions: [Action]) -> [(Role, Float)] {
-    actions.compactMap { action in
-      guard case .send(.vector(_, _, let vector), let receivers) = action, let first = receivers.first else {
-        return nil
-      }
-      return (first.role, vector[0])
-    }
-  }
-
-  @Test func workersGetRoundedModelsAndServersExactOnes() {
-    var server = ServerMachine(0, configuration, model: Vector([1.001]))
+  init() {
+    var training = TrainingParameters(steps: 99, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil)
+    training.precision = .int8
+    configuration = ProtocolConfiguration(
+      quorums: Quorums(servers: (1, 0), workers: (1, 0)), training: training, settings: ProtocolSettings(kind: .agreed),
+      rule: Average(), dimension: 3, statistics: 1)
+    server = ServerMachine(0, configuration, model: Self.start)
+    worker = WorkerMachine(0, configuration)
     _ = server.handle(.start, at: .zero)
-    let toWorker = sent(server.handle(.received(.request(.model, step: 0), from: .worker(0)), at: .zero))
-    #expect(toWorker.elementsEqual([(.worker, 1)], by: ==))
-    let toServer = sent(server.handle(.received(.request(.model, step: 0), from: .server(1)), at: .zero))
-    #expect(toServer.elementsEqual([(.server, 1.001)], by: ==))
-  }
-
-  @Test func momentumsAreRounded() {
-    var worker = WorkerMachine(0, configuration)
     _ = worker.handle(.start, at: .zero)
-    for server in 0..<2 {
-      _ = worker.handle(.received(.vector(.model, step: 0, Vector([1])), from: .server(server)), at: .zero)
-    }
-    let actions = worker.handle(.gradient(step: 0, draw: 0, Vector([1.001]), loss: 0), at: .zero)
-    #expect(sent(actions).elementsEqual([(.server, 1)], by: ==))
+    _ = deliver([.vector(.model, step: 0, Self.start)])
   }
 
-  @Test func halfOfTheBytesGoBetweenServersAndWorkers() {
-    // Two statistics among ten elements keep their four bytes.
-    let encoding = VectorEncoding(.bfloat16, statistics: 2)
-    func bytes(_ kind: VectorKind, to role: Role) -> Int { encoding.byteCount(of: kind, to: role, elements: 10) }
-    #expect(bytes(.momentum, to: .server) == 24 && bytes(.model, to: .worker) == 24)
-    #expect(bytes(.model, to: .server) == 40 && bytes(.gatherModel, to: .server) == 40)
+  private func sent(_ actions: [Action]) -> [Message] {
+    actions.compactMap { if case .send(let message, _) = $0, message.step != nil { message } else { nil } }
   }
 
-  /// A running mean whose change is smaller than the rounding error still arrives.
-  @Test func statisticsAreNotRounded() {
-    var training = configuration.training
-    training.momentum = nil
-    let configuration = ProtocolConfiguration(
-      quorums: configuration.quorums, training: training, settings: ProtocolSettings(),
-      rule: MinimumDiameterAveraging(),
-      dimension: 2, statistics: 1)
-    var worker = WorkerMachine(0, configuration)
-    _ = worker.handle(.start, at: .zero)
-    for server in 0..<2 {
-      _ = worker.handle(.received(.vector(.model, step: 0, Vector([1, 1])), from: .server(server)), at: .zero)
-    }
-    let actions = worker.handle(.gradient(step: 0, draw: 0, Vector([1.001, 1.001]), loss: 0), at: .zero)
-    #expect(
-      actions.contains { action in
-        if case .send(.vector(.momentum, _, let vector), _) = action { vector == Vector([1, 1.001]) } else { false }
-      })
+  private mutating func deliver(_ messages: [Message]) -> [Action] {
+    messages.flatMap { worker.handle(.received($0, from: .server(0)), at: .seconds(step)) }
   }
 
-  /// Forwarded vectors have the bytes that their authors signed.
-  @Test func forwardedVectorsAreAsTheirAuthorsSentThem() {
-    func bytes(_ kind: VectorKind) -> Int {
-      VectorEncoding(.bfloat16).payloadBytes(
-        of: .forwarded(kind, step: 0, Vector([1, 2, 3]), of: .server(1)), to: .server)
-    }
-    #expect(bytes(.model) == 6 && bytes(.checkpoint) == 12)
+  private mutating func ask(_ request: Message, after seconds: Double = 0.5) -> [String] {
+    sent(server.handle(.received(request, from: .worker(0)), at: .seconds(Double(step) + seconds))).map(\.traits.name)
+  }
+
+  /// Returns the server's reply to the worker's momentum.
+  private mutating func takeStep() -> [Message] {
+    let gradient = Event.gradient(step: step, draw: 0, Vector([127, 2.4, 1.001]), loss: 0)
+    step += 1
+    let momentums = sent(worker.handle(gradient, at: .seconds(step)))
+    return sent(momentums.flatMap { server.handle(.received($0, from: .worker(0)), at: .seconds(step)) })
+  }
+
+  private mutating func run(until last: Int) { for _ in step..<last { _ = deliver(takeStep()) } }
+
+  private func models(in actions: [Action]) -> [Vector] {
+    actions.compactMap { if case .computeGradient(_, _, _, _, let model) = $0 { model } else { nil } }
+  }
+
+  @Test(arguments: [false, true]) mutating func onlyChangesAreRounded(isHashFirst: Bool) {
+    let reply = takeStep()
+    let actions = deliver(isHashFirst ? reply.reversed() : reply)
+    #expect(reply.map(\.traits.name) == ["delta", "hash"])
+    #expect(server.model == Vector([0.001 - 127, 0.001 - 2, 1.001]))
+    #expect(models(in: actions) == [server.model])
+    #expect(sent(actions) == [])
+  }
+
+  @Test mutating func aFalseDeltaCostsARequestForTheModel() {
+    let hash = takeStep()[1]
+    let actions = deliver([.delta(step: 0, Self.start.quantized(as: configuration.quantization(at: 0))), hash])
+    #expect(models(in: actions) == [])
+    #expect(sent(actions) == [.request(.model, step: 1)])
+  }
+
+  @Test mutating func aLateWorkerGetsWhatIsSmaller() {
+    run(until: 5)
+    let near = ask(.deltaRequest(step: 5, base: 2))
+    let far = ask(.deltaRequest(step: 5, base: 1))
+    #expect(near == ["delta", "delta", "delta", "hash"])
+    #expect(far == ["model"])
+  }
+
+  @Test mutating func modelsAreRationedUntilTheStepIsLate() {
+    run(until: 5)
+    let prompt = (3...5).flatMap { ask(.request(.model, step: $0)) }
+    #expect(prompt == ["model", "model", "hash"])
+    run(until: 6)
+    let next = ask(.request(.model, step: 6))
+    let late = ask(.request(.model, step: 6), after: 2)
+    #expect(next == ["hash"])
+    #expect(late == ["model"])
+  }
+
+  @Test mutating func rationsAreRenewed() {
+    run(until: 5)
+    for wanted in 3...5 { _ = ask(.request(.model, step: wanted)) }
+    run(until: 13)
+    let reply = ask(.request(.model, step: 13))
+    #expect(reply == ["model"])
   }
 }

@@ -1,3 +1,4 @@
+import ByzNumerics
 import Testing
 
 @testable import ByzProtocol
@@ -8,7 +9,7 @@ import Testing
 
   /// The `times`, in milliseconds, at which a request of `peer` gets a reply.
   private mutating func answered(_ times: some Sequence<Int>, by peer: NodeID = .server(4), step: Int = 7) -> [Int] {
-    times.filter { replies.grant(.model, step: step, to: peer, at: .milliseconds($0)) }
+    times.filter { replies.grant(.vector(.model, step: step, Vector([1])), to: peer, at: .milliseconds($0)) }
   }
 
   @Test mutating func pausesGrowForConstantRequests() {
@@ -23,7 +24,7 @@ import Testing
     #expect(answered([0, 1]) == [0])
     #expect(answered([0, 1], by: .worker(4)) == [0])
     #expect(answered([0, 1], step: 8) == [0])
-    let isGranted = replies.grant(.gatherModel, step: 7, to: .server(4), at: .zero)
+    let isGranted = replies.grant(.vector(.gatherModel, step: 7, Vector([1])), to: .server(4), at: .zero)
     #expect(isGranted)
     // Grants of steps that are no longer kept are forgotten.
     replies.forget(before: 8)

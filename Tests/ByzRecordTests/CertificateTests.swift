@@ -33,14 +33,14 @@ import Testing
   {
     let topology = other ?? topology
     let statement = Statement(
-      by: .server(server), of: .finalModel(.float32), in: generation, topology.exportedHash(of: model))
+      by: .server(server), of: .finalModel, in: generation, topology.exportedHash(of: model))
     let text = statement.text(run: topology.digest)
     return SignedStatement(statement, signature: run.key(of: .server(server)).sign(text))
   }
 
   private func certificate(_ signatures: [SignedStatement], generation: Int = 0, run: [UInt8]? = nil) -> Certificate {
     Certificate(
-      run: run ?? topology.digest, generation: generation, precision: .float32,
+      run: run ?? topology.digest, generation: generation,
       signatures: Dictionary(uniqueKeysWithValues: signatures.map { ($0.statement.author, $0.signature) }))
   }
 

@@ -13,7 +13,7 @@ import Testing
     let text = try metricsText(of: .server(0)) { record, traffic in
       record.note(
         .updated(step: 1, parameters: Vector([1]), contributors: [.worker(0), .worker(1)], selected: [.worker(1)]))
-      traffic.countSent(.vector(.model, step: 1, Vector([1])), payloadBytes: 36)
+      traffic.countSent(.vector(.model, step: 1, Vector(repeating: 1, count: 9)))
       traffic.countDropped(from: nil, #"a "strange" reason\"#)
     }
     let lines = text.split(separator: "\n").map(String.init)

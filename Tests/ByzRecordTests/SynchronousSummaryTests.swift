@@ -33,10 +33,10 @@ import Testing
     let record = try NodeRecord(of: id, in: topology, directory: directory)
     for report in reports { record.note(report) }
     var traffic = TrafficCounters()
-    for _ in 0..<modelsSent { traffic.countSent(.vector(.model, step: 0, Vector([1])), payloadBytes: 4) }
+    for _ in 0..<modelsSent { traffic.countSent(.vector(.model, step: 0, Vector([1]))) }
     // Messages that are no models of a step.
-    for _ in 0..<7 { traffic.countSent(.vector(.gatherModel, step: 0, Vector([1])), payloadBytes: 4) }
-    traffic.countSent(.request(.model, step: 0), payloadBytes: 0)
+    for _ in 0..<7 { traffic.countSent(.vector(.gatherModel, step: 0, Vector([1]))) }
+    traffic.countSent(.request(.model, step: 0))
     return try record.finish(.completed, reason: nil, traffic: traffic)
   }
 

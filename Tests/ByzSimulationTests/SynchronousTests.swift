@@ -13,14 +13,13 @@ import Testing
 private func quadratic(
   in mode: ProtocolKind, servers: (Int, Int) = (3, 1), workers: (Int, Int) = (5, 2), steps: Int = 60,
   gatherEvery: Int = 5, delta: Int = 200, dimension: Int = 3, noise: Double = 1,
-  precision: Precision = .float32, localSteps: Int = 1, startGrace: Int = 0,
+  localSteps: Int = 1, startGrace: Int = 0,
   faults: [NodeID: FaultSpecification] = [:], schedule: Schedule = Schedule()
 ) -> Topology {
   var training = TrainingParameters(
     steps: steps, gatherEvery: gatherEvery, learningRate: LearningRate(initial: 0.2), momentum: nil,
     batch: 1,
     evaluateEvery: steps)
-  training.precision = precision
   training.localSteps = localSteps
   return Topology(
     name: "quadratic", seed: 1, model: AnalyticProblem.quadratic(dimension: dimension, noise: noise),
@@ -259,16 +258,6 @@ private let reversed = FaultSpecification(name: "reversed")
     let spared = try train(steps: 30, dimension: 3, noise: 0, faults: [:])
     #expect(attacked.models == spared.models)
     #expect(attacked.models[0] == attacked.models[1])
-  }
-
-  /// Workers receive rounded models.
-  @Test func roundedModelsAreHonestServersModels() {
-    let (result, occurrences) = watch(quadratic(in: .synchronous, precision: .bfloat16))
-    #expect(result.violations == [])
-    let confirmed = occurrences.count {
-      if case .reported(.estimated(_, _, _, .confirmed, _)) = $0.what { true } else { false }
-    }
-    #expect(confirmed > 0)
   }
 }
 

@@ -22,15 +22,18 @@ import Testing
     #expect(try run(server, peer) { server.has(.request(.model, step: 0), from: peer.id) })
   }
 
-  @Test(arguments: [(Medium.ipc, false, Precision.float32), (.tcp, true, .float32), (.tcp, true, .bfloat16)])
+  @Test(arguments: [(Medium.ipc, false, Precision.float32), (.tcp, true, .float32), (.tcp, true, .int4)])
   func vectorsCrossInBothDirectionsAtOnce(over medium: Medium, isSigned: Bool, precision: Precision) throws {
     let network = try TestNetwork(
       medium, dimension: Self.dimension, hasKeys: isSigned, isSigned: isSigned, precision: precision)
     let server = try network.node(.server(0))
     let worker = try network.node(.worker(0))
     try meet(server, worker)
-    let models = (0..<2).map { Message.vector(.model, step: $0, Self.numbers) }
-    let momentums = (0..<2).map { Message.vector(.momentum, step: $0, Self.numbers) }
+    let formats = (0..<2).map { precision == .int4 ? Quantization(bits: 4, step: $0) : nil }
+    let vectors = formats.map(Self.numbers.quantized)
+    let second: Message = precision == .int4 ? .delta(step: 1, vectors[1]) : .vector(.model, step: 1, vectors[1])
+    let models = [.vector(.model, step: 0, Self.numbers), second]
+    let momentums = (0..<2).map { Message.vector(.momentum, step: $0, vectors[$0]) }
     for model in models { try server.send(model, to: worker.id) }
     for momentum in momentums + [.done] { try worker.send(momentum, to: server.id) }
     #expect(try run(server, worker) { worker.received.count == 2 && server.received.count == 4 })

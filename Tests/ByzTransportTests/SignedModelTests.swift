@@ -116,29 +116,6 @@ import Testing
     return false
   }
 
-  /// Otherwise receivers would reject every attack.
-  @Test func aFaultySendersVectorsAreRoundedBeforeTheyAreSigned() throws {
-    let network = try TestNetwork(.ipc, hasKeys: true, isSigned: true, precision: .bfloat16)
-    let server = try network.node(.server(0))
-    let attacker = try network.node(.worker(0), isHonest: false)
-    let momentum = Vector(repeating: 1.001, count: 8)
-    try attacker.send(.vector(.momentum, step: 7, momentum), to: server.id)
-    let arrived = Message.vector(.momentum, step: 7, momentum.roundedToHalf())
-    #expect(
-      try run(server, attacker) { server.has(arrived, from: attacker.id) }
-        && arrived != .vector(.momentum, step: 7, momentum))
-    // Vectors that are not rounded could not be forwarded with their signature.
-    let keys = try #require(network.keys(of: .server(1)))
-    let signer = KeySigner(keys, run: TestNetwork.digest)
-    for (kind, vector, isTaken) in [
-      (VectorKind.model, momentum, false), (.model, momentum.roundedToHalf(), true), (.gatherModel, momentum, true),
-    ] {
-      let signed = signer.sign(Statement(by: .server(1), of: .vector(kind, step: 7), vector.hash))
-      let message = Message.vector(kind, step: 7, vector)
-      #expect(takes(message, signed.signature, from: .server(1), signer, in: network) == isTaken)
-    }
-  }
-
   /// Signatures are not valid in other runs of a topology.
   @Test func aSignatureIsOfOneRunAlone() throws {
     let network = try TestNetwork(.ipc, hasKeys: true, isSigned: true)

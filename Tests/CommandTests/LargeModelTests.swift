@@ -30,7 +30,7 @@ import Testing
     let topology = try directory.write(
       """
       model: {python: program.py}
-      training: {steps: 4, gather_every: 2, precision: bfloat16}
+      training: {steps: 4, gather_every: 2, precision: int8}
       servers: {byzantine: 0, \(servers)}
       workers: {byzantine: 0, nodes: [{id: worker-0}, {id: worker-1}]}
       protocol: \(betweenHosts ? "agreed" : "paper")

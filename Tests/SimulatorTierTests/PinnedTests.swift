@@ -88,12 +88,6 @@ import Testing
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
-  /// Rounded models are still in the range of honest ones.
-  @Test func roundedModelsStayInRange() throws {
-    let (_, result) = try Self.run("worker-wants-a-forgotten-step", set: ["training.precision=bfloat16"])
-    #expect(result.violations.isEmpty, "\(result.violations)")
-  }
-
   /// Five local steps take five times as long.
   @Test func localStepsTakeTheirTime() throws {
     func end(_ fields: String...) throws -> Double {

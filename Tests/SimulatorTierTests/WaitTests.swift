@@ -72,7 +72,7 @@ import Testing
   @Test(arguments: [10, 20_000]) func attackersCannotFailTheGathersOfLongRounds(dimension: Int) throws {
     let run = try Run(
       gradient: 40_000, steps: 6, "model.dimension=\(dimension)", "training.gather_every=1",
-      "training.precision=bfloat16", faults: ["worker-5-6=shut-out", "server-4=shut-out + early-votes"])
+      "training.precision=int8", faults: ["worker-5-6=shut-out", "server-4=shut-out + early-votes"])
     #expect(run.topology.isTimely)
     #expect(run.certified.count == 9)
   }
@@ -159,7 +159,7 @@ import Testing
     #expect(try 0.75 * crashed.seconds <= Run(gradient: 20, steps: 500).seconds)
   }
 
-  @Test(arguments: ["float32", "bfloat16"], [20, 120_000])
+  @Test(arguments: ["float32", "int8"], [20, 120_000])
   func rollingRestartsEndWithACertificate(precision: String, gradient: Int) throws {
     let restarts = (0..<5).map {
       "{node: server-\($0), at_ms: \((5 * $0 + 2) * gradient + gradient / 2), after_ms: \(gradient), disk: true}"

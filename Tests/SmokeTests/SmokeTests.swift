@@ -138,7 +138,7 @@ import Testing
   /// Over real sockets, with vectors of two bytes for each number.
   @Test func aRunOnHostsBehindAStandInForSSH() throws {
     let hosts = try Hosts()
-    let result = try hosts.launch("--json", "--set", "training.precision=bfloat16").wait()
+    let result = try hosts.launch("--json", "--set", "training.precision=int8").wait()
     #expect(result.status == 0, "\(result.errors)")
     let summary = try hosts.files.summary()
     #expect(summary.outcome == .completed && summary.steps == 200 && summary.lost.isEmpty && summary.modelSpread != nil)

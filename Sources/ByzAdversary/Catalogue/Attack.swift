@@ -4,8 +4,8 @@ import ByzText
 
 /// Faults of workers as functions: the vector that a worker sends, computed from honest momentums.
 public enum Attack {
-  /// Parameters that say when a worker attacks, and from what it estimates momentums.
-  private static let ofRuns: Set = ["from", "until", "known", "batches", "absent"]
+  /// Parameters that say when a worker attacks, from what it estimates momentums, and how it rounds them.
+  private static let ofRuns: Set = ["from", "until", "known", "batches", "absent", "rounding"]
 
   /// The attacks for which one vector depends only on the honest momentums of a step.
   public static let all: [FaultDescription] =

@@ -29,6 +29,10 @@ extension Parameter {
       name: "onset", defaultValue: share, explanation: "the share of the steps after which \(phase)", range: 0...1)
   }
 
+  static let rounding = Parameter.integer(
+    "rounding", 0, in: 0...100,
+    "with int8 or int4, how many roundings of each block a search tries in order to send the most harmful one")
+
   /// The parameter of all attacks that search.
   static func disguise(_ kind: Disguise.Kind) -> Parameter {
     .integer(
@@ -49,13 +53,14 @@ private func conflict(of given: String, with values: [String: Double], for fault
 
 /// - Parameter usual: the fault's default of `disguise`.
 private func idleDisguise(in values: [String: Double], for fault: String, usual: Disguise.Kind) -> String? {
+  if values["search"] != 1, values["rounding", default: 0] > 0 { return "'rounding' of '\(fault)' needs search=1" }
   guard values["search"] != 1, values["disguise", default: usual.rawValue] != usual.rawValue else { return nil }
   return "'disguise' of '\(fault)' has no effect without search=1"
 }
 
 private func onlyForWorkers(_ role: Role, _ values: [String: Double], of fault: String, besides: String) -> String? {
   guard role == .server,
-    let name = (["search", "disguise"] + observing.map(\.name)).first(where: { values[$0] != nil })
+    let name = (["search", "disguise", "rounding"] + observing.map(\.name)).first(where: { values[$0] != nil })
   else {
     return nil
   }
@@ -72,7 +77,7 @@ extension FaultCatalogue {
           explanation:
             "the shift in standard deviations; by default the largest that still hides among n - f honest vectors",
           range: -1e6...1e6),
-        search("-deviation(honest)"), .disguise(.ratchet),
+        search("-deviation(honest)"), .disguise(.ratchet), .rounding,
       ] + observing, usesHonestMomentums: true,
       summary: "shifts the honest mean a little in every coordinate",
       details: "The shift hides in the noise of honest workers, but adds up, since it always has the same sign. Papers "
@@ -102,7 +107,7 @@ extension FaultCatalogue {
       "fall-of-empires", of: [.worker],
       [
         Parameter(name: "epsilon", defaultValue: 0.1, explanation: "the factor, without its sign", range: 0...1e30),
-        search("-mean(honest)"), .disguise(.off),
+        search("-mean(honest)"), .disguise(.off), .rounding,
       ]
         + observing, usesHonestMomentums: true,
       summary: "sends the honest mean times a negative factor",

@@ -13,7 +13,7 @@ extension FaultDescription {
     make: @escaping @Sendable (FaultSetting) -> any Fault
   ) {
     self.init(
-      name, of: roles, parameters + (disguise.map { [Parameter.disguise($0)] } ?? []) + observing,
+      name, of: roles, parameters + (disguise.map { [Parameter.disguise($0), .rounding] } ?? []) + observing,
       usesHonestMomentums: true,
       traits: traits, summary: summary, details: details,
       formula: "y = the strongest vector in the direction \(direction)", source: source, conflict: conflict, make: make)

@@ -201,6 +201,6 @@ public enum FaultCatalogue {
     if case .bus = faultPlan.channel, faultPlan.leakingServers.contains(machine.id) {
       faults.insert(Leak(faultPlan: faultPlan), at: 0)
     }
-    return ByzantineMachine(machine, playing: faults)
+    return ByzantineMachine(machine, playing: faults, in: configuration)
   }
 }

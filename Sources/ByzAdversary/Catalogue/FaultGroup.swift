@@ -8,7 +8,7 @@ package struct FaultGroup: Sendable {
 
 extension FaultCatalogue {
   /// The parameters that many attacks have, and that the reference therefore explains only once.
-  package static let sharedParameters = [.disguise(.off)] + observing
+  package static let sharedParameters = [.disguise(.off), .rounding] + observing
 
   /// In the order in which lists and messages name the faults.
   package static let groups = [
@@ -23,7 +23,7 @@ extension FaultCatalogue {
       introduction: """
         A node *equivocates* if it sends different vectors to nodes that should all get the same. \
         [Signatures](../concepts/protocol.md#signed-vectors) expose that, so some of these faults attack the signatures.
-        """, faults: equivocations),
+        """, faults: equivocations + [FalseDeltas.description]),
     FaultGroup(
       title: "Attacks on the servers' agreement",
       introduction: """

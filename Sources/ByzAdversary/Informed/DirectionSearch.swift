@@ -133,10 +133,50 @@ struct DirectionSearch: Sendable {
     }
   }
 
+  /// The trained part of a momentum or a delta as it travels.
+  private func rounded(_ vector: Vector, among others: Others) -> Vector {
+    let bits = configuration.training.precision.bits
+    return configuration.isQuantized ? vector.quantized(as: Quantization(bits: bits, step: others.observed.step)) : vector
+  }
+
+  /// Changes the attackers' `forgeries` so that their rounding, and that of the servers' delta, goes along `direction`.
+  ///
+  /// Each try moves the vectors by about their rounding error, and computes the delta as servers do. Blocks are rounded
+  /// independently, so each block keeps its own best try.
+  func steeringRounding(of forgeries: [Vector], tries: Int, along direction: Vector, among others: Others, memory: RuleMemory)
+    -> [Vector]
+  {
+    let step = others.observed.step
+    let context = configuration.aggregationContext(at: step, of: others.senders)
+    let f = configuration.quorums.workers.byzantine
+    let errors = forgeries.map { rounded($0, among: others).adding(-1, times: $0) }
+    let blocks = stride(from: 0, to: direction.count, by: Quantization.blockLength).map {
+      $0..<min($0 + Quantization.blockLength, direction.count)
+    }
+    var best = forgeries.map(\.elements)
+    var damages = blocks.map { _ in -Float.infinity }
+    for attempt in 0...tries {
+      let signs = Forgery.signs(number: step * tries + attempt, count: direction.count, seed: configuration.seed)
+      let tried = attempt == 0 ? forgeries : zip(forgeries, errors).map { $0.adding(2, times: signs.signs(times: $1)) }
+      let inputs = others.momentums + tried.map { rounded($0, among: others) }
+      guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: f) == nil else { break }
+      let aggregate = rule.aggregate(inputs, tolerating: f, in: context, after: memory).vector
+      let move = rounded(aggregate.scaled(by: Float(configuration.training.rate(at: step))), among: others)
+      let products = Vector.elementwise(move, direction, *).elements
+      for (index, block) in blocks.enumerated() {
+        let damage = products[block].reduce(0, +)
+        guard damage > damages[index] else { continue }
+        damages[index] = damage
+        for attacker in best.indices { best[attacker].replaceSubrange(block, with: tried[attacker].part(block).elements) }
+      }
+    }
+    return best.map { Vector($0) }
+  }
+
   /// Updates `memory` as a server does that aggregates `forgeries`: one for all attackers, or one for each.
   func predict(_ memory: inout RuleMemory, after forgeries: [Vector], among others: Others) {
     guard rule.hasMemory else { return }
-    let inputs = others.momentums + attackers.indices.map { forgeries[$0 % forgeries.count] }
+    let inputs = others.momentums + attackers.indices.map { rounded(forgeries[$0 % forgeries.count], among: others) }
     let byzantine = configuration.quorums.workers.byzantine
     guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: byzantine) == nil else {
       return

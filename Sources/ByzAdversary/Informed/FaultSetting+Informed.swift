@@ -80,6 +80,7 @@ extension FaultSetting {
     let disguise = Disguise.Kind(rawValue: number("disguise"))
     let servers = optional("equivocate") == 1 ? configuration.quorums.servers.count : 1
     let attackers = search.attackers
+    let tries = configuration.isQuantized ? Int(optional("rounding") ?? 0) : 0
     let rank = (index: attackers.firstIndex(of: node) ?? 0, count: attackers.count)
     /// For each of `memories`, a vector for each attacker.
     @Sendable func forgeries(along direction: Vector, among others: DirectionSearch.Others, _ memories: [RuleMemory])
@@ -106,7 +107,11 @@ extension FaultSetting {
       let direction = direction(observed, moments, &state)
       let others = search.others(knowing: observed, moments)
       state.memories += Array(repeating: RuleMemory(), count: servers - state.memories.count)
-      let all = forgeries(along: direction, among: others, state.memories)
+      var all = forgeries(along: direction, among: others, state.memories)
+      for server in 0..<servers where tries > 0 {
+        all[server] = search.steeringRounding(
+          of: all[server], tries: tries, along: direction, among: others, memory: state.memories[server])
+      }
       for server in 0..<servers { search.predict(&state.memories[server], after: all[server], among: others) }
       state.last = observed.model.map { ($0, all[0][0]) }
       return Array((split?(all[0], observed.step, moments) ?? all).joined())

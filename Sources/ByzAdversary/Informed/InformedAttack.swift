@@ -190,7 +190,8 @@ extension InformedAttack {
   /// Requests the next model. An honest momentum does so, but the forged one is sent at another time.
   private func requestModel(of step: Int) -> [Action] {
     guard step < configuration.training.steps else { return [] }
-    return [.send(.request(.model, step: step), to: configuration.modelSenders(to: node.index, at: step))]
+    let request = configuration.requestForModel(after: step - 1)
+    return [.send(request, to: configuration.modelSenders(to: node.index, at: step))]
   }
 
   /// - Parameter estimates: nil to use the momentums that were overheard.

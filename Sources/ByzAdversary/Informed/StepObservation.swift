@@ -16,11 +16,11 @@ struct StepObservation: Sendable {
   /// The newest gradient of these data; nil unless the attack has `InformedAttack.ownWork`.
   var gradient: Vector?
 
-  /// The same without the last `count` elements of each vector.
+  /// The same without the last `count` elements of each vector, and decoded.
   func droppingLast(_ count: Int) -> StepObservation {
     StepObservation(
-      step: step, samples: samples.map { $0.dropLast(count) }, senders: senders, model: model?.dropLast(count),
-      own: own?.dropLast(count), gradient: gradient?.dropLast(count))
+      step: step, samples: samples.map { $0.dropLast(count).decoded }, senders: senders, model: model?.dropLast(count),
+      own: own?.dropLast(count).decoded, gradient: gradient?.dropLast(count))
   }
 }
 

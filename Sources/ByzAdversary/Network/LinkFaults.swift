@@ -13,7 +13,7 @@ struct Silent: Fault {
     let senders =
       configuration.isSynchronous
       ? configuration.modelSenders(to: node.index, at: step + 1).filter(receivers.contains) : receivers
-    return senders.isEmpty ? [] : [.send(.request(.model, step: step + 1), to: senders)]
+    return senders.isEmpty ? [] : [.send(configuration.requestForModel(after: step), to: senders)]
   }
 }
 

@@ -99,8 +99,12 @@ struct Greedy: Fault {
   private func requests(at step: Int) -> [Action] {
     let servers = configuration.quorums.serverIDs.filter { $0 != node }
     let kept = max(0, step - configuration.settings.retainedSteps + 1)...step
+    guard node.role == .server else {
+      let base = max(0, step - configuration.maxDeltasInReply)
+      let chain = base < step ? [Message.deltaRequest(step: step, base: base)] : []
+      return (kept.map { .request(.model, step: $0) } + chain).map { .send($0, to: servers) }
+    }
     // A server that requests a step from another server receives all later steps, too.
-    guard node.role == .server else { return kept.map { .send(.request(.model, step: $0), to: servers) } }
     return [.send(.request(.model, step: kept.lowerBound), to: servers)]
       + kept.map { .send(.request(.momentum, step: $0), to: configuration.quorums.workerIDs) }
   }

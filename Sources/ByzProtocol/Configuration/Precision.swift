@@ -1,73 +1,59 @@
 import ByzFields
 import ByzNumerics
 
-/// The precision of momentums and of models for workers. Vectors between servers are never rounded: a small update
-/// would vanish.
+/// The format of momentums and of deltas, the changes of a server's model in one step. Models are never rounded.
 public enum Precision: String, CaseIterable, Sendable {
-  case float32
-  /// Half as many bytes as `float32`. The sender rounds once for all receivers, so that honest servers with equal
-  /// models send equal bits.
-  case bfloat16
+  case float32, int8, int4
+
+  /// The bits of an element, without the scale of its block.
+  package var bits: Int {
+    switch self {
+    case .float32: 32
+    case .int8: 8
+    case .int4: 4
+    }
+  }
+
+  /// How many quantized vectors are about as large as a model.
+  package var vectorsPerModel: Int { 32 / bits }
 }
 
-/// How the vectors of a run are encoded on links.
-public struct VectorEncoding: Sendable {
-  public let precision: Precision
-  /// How many of the last elements are statistics of the model. They are never rounded: rounding would undo the small
-  /// changes of running means and counters.
-  public let statistics: Int
+extension ProtocolConfiguration {
+  /// Whether momentums are quantized, and models travel as deltas.
+  public var isQuantized: Bool { training.precision != .float32 }
 
-  /// The encoding of a run.
-  ///
-  /// - Parameters:
-  ///   - precision: the precision of all elements but the statistics.
-  ///   - statistics: how many of the last elements are statistics of the model.
-  public init(_ precision: Precision = .float32, statistics: Int = 0) {
-    self.precision = precision
-    self.statistics = statistics
+  /// The format of the momentums and the delta of `step`; nil for floats. Statistics stay floats, since rounding would
+  /// undo the small changes of running means and counters.
+  package func quantization(at step: Int) -> Quantization? {
+    isQuantized ? Quantization(bits: training.precision.bits, step: step, exactCount: statistics) : nil
   }
 
-  /// `vector` in the precision of the run.
-  public func rounded(_ vector: Vector) -> Vector {
-    precision == .bfloat16 ? vector.roundedToHalf(keeping: statistics) : vector
+  /// The format in which a vector of `kind` travels; nil for floats.
+  package func quantization(of kind: VectorKind, at step: Int) -> Quantization? {
+    kind == .momentum ? quantization(at: step) : nil
   }
 
-  private func signsRounded(_ kind: VectorKind) -> Bool {
-    precision == .bfloat16 && (kind == .model || kind == .momentum)
+  /// The size of a momentum or a delta, in bytes.
+  public var momentumBytes: Int { quantization(at: 0)?.byteCount(elements: dimension) ?? 4 * dimension }
+
+  /// The most deltas that are smaller than a model together. A worker that is further behind gets the model.
+  package var maxDeltasInReply: Int { training.precision.vectorsPerModel - 1 }
+
+  /// How many deltas a node keeps of one server: enough for the longest reply for each of the last R steps.
+  package var retainedDeltas: Int { isQuantized ? maxDeltasInReply + settings.retainedSteps - 1 : 0 }
+
+  /// The request of a worker that has the model of `step`, and sends no momentum that would ask for the next.
+  package func requestForModel(after step: Int) -> Message {
+    isQuantized ? .deltaRequest(step: step + 1, base: step) : .request(.model, step: step + 1)
   }
 
-  /// Whether an honest node can have signed `vector` as one of `kind`.
-  public func isSignable(_ vector: Vector, as kind: VectorKind) -> Bool {
-    !signsRounded(kind) || vector.isRoundedToHalf(keeping: statistics)
-  }
-
-  /// `message` with its vector as receivers get it, so that the signature is valid for that.
-  public func signable(_ message: Message) -> Message {
-    guard case .vector(let kind, let step, let vector) = message, signsRounded(kind) else { return message }
-    return .vector(kind, step: step, rounded(vector))
-  }
-
-  /// The size in bytes of a vector of `kind` for a node of `role`.
-  public func byteCount(of kind: VectorKind, to role: Role, elements count: Int) -> Int {
-    let isHalved = precision == .bfloat16 && (kind == .momentum || (kind == .model && role == .worker))
-    return isHalved ? halvedByteCount(elements: count) : 4 * count
-  }
-
-  /// The size in bytes of a rounded vector with `count` elements.
-  public func halvedByteCount(elements count: Int) -> Int { 2 * (count + statistics) }
-
-  /// The size in bytes of the payload of `message` for a node of `role`.
-  public func payloadBytes(of message: Message, to role: Role) -> Int {
-    let elements = message.vector?.count ?? 0
-    return switch message.traits.size {
-    case .bytes(let count): count
-    case .vector(let kind): byteCount(of: kind, to: role, elements: elements)
-    // Servers sign models in the precision that workers get, and forward them unchanged.
-    case .signedVector(let kind): byteCount(of: kind, to: kind == .model ? .worker : .server, elements: elements)
-    // A Byzantine worker may not have rounded its momentum, and rounding would change the hash.
-    case .exactVector:
-      precision == .bfloat16 && elements > statistics && message.vector?.isRoundedToHalf(keeping: statistics) == true
-        ? halvedByteCount(elements: elements) : 4 * elements
+  /// The model after `delta`: the sum of the trained parameters, and the statistics of `delta`. Servers and workers
+  /// both call this, and so get the same bits.
+  package func applying(_ delta: Vector, to model: Vector) -> Vector {
+    Vector(uninitialized: dimension) { result in
+      guard let target = result.baseAddress else { return }
+      delta.decode(0..<dimension, to: target)
+      model.withUnsafeBufferPointer { for index in 0..<dimension - statistics { target[index] += $0[index] } }
     }
   }
 }
@@ -76,8 +62,8 @@ extension FieldDeclaration<TrainingParameters> {
   static var precision: Self {
     choice(
       "precision", of: Precision.allCases.map(\.rawValue), scope: .shared,
-      "The number format in which servers and workers send vectors to each other. `bfloat16` halves that "
-        + "traffic.",
+      "The number format of momentums, and of the changes by which servers update their models. `int8` sends about a "
+        + "quarter of the bytes, and `int4` an eighth. Both need the protocol `agreed`.",
       name: { $0.precision.rawValue }, take: { $1.precision = Precision(rawValue: $0) ?? .float32 })
   }
 }

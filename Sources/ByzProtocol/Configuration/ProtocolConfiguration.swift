@@ -116,13 +116,10 @@ public struct ProtocolConfiguration: Sendable {
 
   private func steps(of message: Message) -> Int {
     switch message {
-    case .vector(.model, _, _), .forwarded(.model, _, _, _), .request(.model, _): modelSteps
+    case .vector(.model, _, _), .forwarded(.model, _, _, _), .request(.model, _), .deltaRequest: modelSteps
     default: training.steps
     }
   }
-
-  /// How vectors are encoded on links.
-  public var encoding: VectorEncoding { VectorEncoding(training.precision, statistics: statistics) }
 
   /// f_ps + 1, so that one of as many servers is honest, if nodes forward signed models; else nil.
   var quorumOfForwarded: Int? { areVectorsSigned ? quorums.servers.byzantine + 1 : nil }
@@ -160,8 +157,9 @@ public struct ProtocolConfiguration: Sendable {
     step == MomentumCounts.minSteps || training.evaluates(after: step) || step.isMultiple(of: 100)
   }
 
-  private func takesHashes(of kind: VectorKind) -> Bool {
-    agreesOnInputs && (kind == .model || kind == .gatherModel)
+  /// Whether a hash may stand for a vector of `kind`.
+  package func takesHashes(of kind: VectorKind) -> Bool {
+    kind == .model ? agreesOnInputs || isQuantized : kind == .gatherModel && agreesOnInputs
   }
 
   /// Whether a server may get `message` from itself, by way of a node that forwards it. A restart may have lost the
@@ -188,6 +186,9 @@ public struct ProtocolConfiguration: Sendable {
     if let step = message.step, !(0..<steps(of: message)).contains(step) { return .outOfRange }
     switch message {
     case .vector(_, _, let vector) where vector.count != dimension: return .wrongDimension
+    case .delta(_, let delta): return !isQuantized ? .unexpected : delta.count == dimension ? nil : .wrongDimension
+    case .deltaRequest(let step, let base):
+      return !isQuantized ? .unexpected : (0..<step).contains(base) ? nil : .outOfRange
     case .agreement(let message):
       return agreementParameters(of: message.instance).map(message.fits) == true ? nil : .unexpected
     case .ping, .pong: return agreesOnInputs ? nil : .unexpected

@@ -84,7 +84,7 @@ public struct TrainingParameters: Hashable, Sendable {
   public var localSteps = 1
   /// The learning rate of local updates; nil for the global one.
   public var localLearningRate: Double?
-  /// The precision of momentums and of models for workers.
+  /// The format of momentums, and of the changes of the servers' models.
   public var precision = Precision.float32
   public var learningRate = LearningRate(initial: 0.5, decaySteps: 300)
   /// The learning rate rises to its value over this many gradients.

@@ -51,7 +51,6 @@ public struct Session: Sendable {
   public private(set) var generation = 0
   private let node: NodeID
   private let isHonest: Bool
-  private let encoding: VectorEncoding
   private let signer: (any Signer)?
   private var inFlight: InFlight
   /// The last signatures of an honest node, which sends each vector to many peers.
@@ -71,7 +70,6 @@ public struct Session: Sendable {
     self.node = node
     self.isHonest = isHonest
     self.signer = signer
-    encoding = configuration.encoding
     inFlight = InFlight(retaining: configuration.settings.retainedSteps, isHonest: isHonest)
   }
 
@@ -92,8 +90,6 @@ public struct Session: Sendable {
   public mutating func send(
     _ message: Message, _ signed: SignedStatement? = nil, to peers: [NodeID]
   ) -> [(peer: NodeID, envelope: Envelope)] {
-    // A fault may have changed vectors after the honest machine rounded them.
-    let message = signer == nil || isHonest ? message : encoding.signable(message)
     let numbers = inFlight.send(message, to: peers)
     let signed = numbers.isEmpty ? nil : signature(under: message, signed)
     let generation = signed?.statement.generation ?? generation
@@ -143,11 +139,8 @@ public struct Session: Sendable {
     if !message.traits.crossesGenerations, envelope.generation != generation, !isInherited {
       return .failure(.generation)
     }
-    if let signer, case .vector(let kind, _)? = message.subject {
-      // A forwarding node rounds the vector. If that changed the vector, its signature would be invalid, and the honest
-      // forwarder would seem faulty.
-      let isSignable = message.vector.map { encoding.isSignable($0, as: kind) } ?? true
-      guard let signed, isSignable, signer.isGenuine(signed) else { return .failure(.signature) }
+    if let signer, message.subject != nil {
+      guard let signed, signer.isGenuine(signed) else { return .failure(.signature) }
     } else if signed != nil {
       return .failure(.signature)
     }

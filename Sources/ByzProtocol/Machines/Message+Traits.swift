@@ -7,7 +7,8 @@ extension Message {
     public let name: String
     public let senders: Roles
     public let receivers: Roles
-    let size: Size
+    /// The bytes of a payload that is not a vector.
+    fileprivate let size: Int
     fileprivate let slot: Slot
     /// How many messages can wait in the slot.
     public let maxInSlot: Int
@@ -18,7 +19,7 @@ extension Message {
 
     /// - Parameter slot: nil if only the newest message of this name matters.
     fileprivate init(
-      _ name: String, from senders: Roles, to receivers: Roles, size: Size = .bytes(0), slot: Slot? = nil,
+      _ name: String, from senders: Roles, to receivers: Roles, size: Int = 0, slot: Slot? = nil,
       maxInSlot: Int = 1, isUrgent: Bool = false, crossesGenerations: Bool = false
     ) {
       self.name = name
@@ -39,16 +40,8 @@ extension Message {
     public func contains(_ role: Role) -> Bool { self == .all || self == (role == .server ? .servers : .workers) }
   }
 
-  /// The size of a payload.
-  enum Size {
-    case bytes(Int)
-    /// The message's vector, in the precision that the receiver gets for this kind.
-    case vector(VectorKind)
-    /// The message's vector, in the precision that its author has signed.
-    case signedVector(VectorKind)
-    /// The message's vector, in the smallest precision that keeps its hash.
-    case exactVector
-  }
+  /// The size of the payload, in bytes.
+  public var payloadBytes: Int { vector?.storedBytes.count ?? traits.size }
 
   /// Where a message waits in the send queue for a peer that does not read. A newer message replaces an older one in
   /// the same slot.
@@ -59,6 +52,7 @@ extension Message {
     case newest(String)
     case vector(VectorKind, step: Int)
     case hash(VectorKind, step: Int)
+    case delta(step: Int)
     case forwarded(VectorKind, author: NodeID)
     case agreement(VectorKind, step: Int)
     case input(VectorKind, step: Int, author: NodeID)
@@ -69,23 +63,24 @@ extension Message {
   public var traits: Traits {
     switch self {
     case .vector(.model, let step, _):
-      Traits("model", from: .servers, to: .all, size: .vector(.model), slot: .vector(.model, step: step))
+      Traits("model", from: .servers, to: .all, slot: .vector(.model, step: step))
     case .vector(.momentum, let step, _):
-      Traits("momentum", from: .workers, to: .servers, size: .vector(.momentum), slot: .vector(.momentum, step: step))
+      Traits("momentum", from: .workers, to: .servers, slot: .vector(.momentum, step: step))
     case .vector(let kind, let step, _):
       Traits(
-        kind == .checkpoint ? "checkpoint" : "gatherModel", from: .servers, to: .servers, size: .vector(kind),
+        kind == .checkpoint ? "checkpoint" : "gatherModel", from: .servers, to: .servers,
         slot: .vector(kind, step: step))
     case .forwarded(let kind, _, _, let author):
       Traits(
         kind == .checkpoint ? "forwardedCheckpoint" : "forwardedModel", from: kind == .gatherModel ? .servers : .all,
-        to: .servers,
-        size: .signedVector(kind), slot: .forwarded(kind, author: author))
+        to: .servers, slot: .forwarded(kind, author: author))
     case .hash(let kind, let step, _):
       Traits(
-        "hash", from: .servers, to: kind == .model ? .workers : .servers, size: .bytes(Statement.Hash.length),
+        "hash", from: .servers, to: kind == .model ? .workers : .servers, size: Statement.Hash.length,
         slot: .hash(kind, step: step))
+    case .delta(let step, _): Traits("delta", from: .servers, to: .workers, slot: .delta(step: step))
 
+    case .deltaRequest: Traits("modelRequest", from: .workers, to: .servers)
     case .request(.model, _): Traits("modelRequest", from: .all, to: .all)
     case .request(.momentum, _): Traits("momentumRequest", from: .servers, to: .workers)
     case .request(.gatherModel, _): Traits("gatherModelRequest", from: .servers, to: .servers)
@@ -93,26 +88,26 @@ extension Message {
 
     case .agreement(let message):
       Traits(
-        "agreement", from: .servers, to: .servers, size: .bytes(message.byteCount),
+        "agreement", from: .servers, to: .servers, size: message.byteCount,
         slot: .agreement(message.instance.kind, step: message.instance.step), isUrgent: true)
     case .input(let instance, _, let author):
       Traits(
-        "input", from: .servers, to: .servers, size: .exactVector,
+        "input", from: .servers, to: .servers,
         slot: .input(instance.kind, step: instance.step, author: author))
     case .ping: Traits("ping", from: .servers, to: .servers, isUrgent: true)
     case .pong: Traits("pong", from: .servers, to: .servers, isUrgent: true)
 
-    case .resumption(let vote): Traits("resumption", from: .servers, to: .servers, size: .bytes(vote.bytes.count))
+    case .resumption(let vote): Traits("resumption", from: .servers, to: .servers, size: vote.bytes.count)
     case .generation:
-      Traits("generation", from: .all, to: .all, size: .bytes(GenerationVote.length), crossesGenerations: true)
+      Traits("generation", from: .all, to: .all, size: GenerationVote.length, crossesGenerations: true)
     // Statements name their own generations. News is sent only once, so several such messages must be able to wait.
     case .statements(let topic, let statements):
       Traits(
-        "statements", from: .all, to: .all, size: .bytes(SignedStatement.length * statements.count),
+        "statements", from: .all, to: .all, size: SignedStatement.length * statements.count,
         slot: .statements(topic, accused: topic == .proof ? statements.first?.statement.author : nil),
         maxInSlot: topic == .news ? 16 : 1, crossesGenerations: true)
 
-    case .counts: Traits("counts", from: .servers, to: .workers, size: .bytes(MomentumCounts.length))
+    case .counts: Traits("counts", from: .servers, to: .workers, size: MomentumCounts.length)
     case .left: Traits("left", from: .all, to: .all)
     // A node that has completed the run has done so for good.
     case .done: Traits("done", from: .all, to: .all, crossesGenerations: true)
@@ -128,6 +123,7 @@ extension Message {
     switch traits.slot {
     case .vector(let kind, let step): kind.slot(ofStep: step, retaining: retainedSteps)
     case .hash(let kind, let step): .hash(kind, step: step % retainedSteps)
+    case .delta(let step): .delta(step: step % (retainedSteps + Precision.int4.vectorsPerModel))
     case .agreement(let kind, let step): .agreement(kind, step: step % (2 * (retainedSteps + InstanceID.maxExtraSteps)))
     case .input(let kind, let step, let author):
       .input(kind, step: step % (2 + InstanceID.extraSteps(dimension: vector?.count ?? 0)), author: author)

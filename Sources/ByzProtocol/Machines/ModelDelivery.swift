@@ -1,8 +1,12 @@
 /// What a server sends a worker in reply to its momentum.
 ///
 /// A worker needs a model only once if honest servers have the same one. So servers take turns in sending it, and the
-/// others send its hash or nothing. A worker that lacks a model requests it, and then always gets it whole.
-package enum ModelDelivery { case model, hash, nothing }
+/// others send its hash or nothing. A worker that lacks a model requests it.
+package enum ModelDelivery: Equatable {
+  case model, hash, nothing
+  /// The hash, and the deltas that lead to the model from that of the step `base`, which the worker has.
+  case deltas(base: Int)
+}
 
 extension ProtocolConfiguration {
   /// How `server` delivers its model of `step` to `worker`.

@@ -14,16 +14,20 @@ struct ModelService {
   /// The server's inputs to the gathers of these steps.
   var gatherModels: Retention
   private var waiting: [NodeID: Request] = [:]
-  private var replies: ReplyThrottle
-  /// Made when a worker needs them, and only for steps in `models`.
-  private var roundedModels: [Int: Vector] = [:]
-  private let encoding: VectorEncoding
+  var replies: ReplyThrottle
+  /// The deltas of recent steps. One is missing if the server came to the next model in another way: by a gather that
+  /// moved it, by catching up, or by a restart.
+  private var deltas: Retention
+  /// The last update of a quantized run, until the next model is published.
+  var update: (step: Int, delta: Vector, result: Vector)?
+  private let configuration: ProtocolConfiguration
 
   init(_ configuration: ProtocolConfiguration) {
     models = Retention(steps: configuration.settings.retainedSteps)
     gatherModels = Retention(steps: configuration.settings.retainedSteps)
-    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension)
-    encoding = configuration.encoding
+    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension, precision: configuration.training.precision)
+    deltas = Retention(steps: configuration.retainedDeltas)
+    self.configuration = configuration
   }
 
   /// Forgets all but the R steps in `kept`.
@@ -32,7 +36,7 @@ struct ModelService {
   mutating func retain(_ kept: ClosedRange<Int>, servingCheckpointsOf checkpoints: Set<Int>) {
     models.advance(to: kept.upperBound)
     gatherModels.advance(to: kept.upperBound)
-    roundedModels = roundedModels.filter { models[$0.key] != nil }
+    deltas.advance(to: kept.upperBound - 1)
     replies.forget(before: kept.lowerBound, except: checkpoints)
   }
 
@@ -58,14 +62,32 @@ struct ModelService {
   /// Offers the `model` of a new step, and answers the workers that have waited for it.
   ///
   /// - Returns: the answers, and the workers that get one.
-  mutating func publish(_ model: Vector, of step: Int) -> (actions: [Action], receivers: [NodeID]) {
+  mutating func publish(_ model: Vector, of step: Int, at time: Duration) -> (actions: [Action], receivers: [NodeID]) {
     models.keep(model, of: step)
-    let due = waiting.filter { $0.value.step <= step }
-    for worker in due.keys { waiting[worker] = nil }
-    let actions = [ModelDelivery.model, .hash].flatMap { delivery in
-      send(delivery, of: model, step: step, to: due.filter { $0.value.delivery == delivery }.keys.sorted())
+    if let update = update.take(), update.step == step - 1, update.result == model {
+      deltas.keep(update.delta.spilled, of: update.step)
+    } else {
+      // Peers need the whole model, and have not caused that.
+      replies.renewRations()
     }
-    return (actions, Array(due.keys))
+    let due = waiting.filter { $0.value.step <= step }.sorted { $0.key < $1.key }
+    var sent: [(message: Message, receivers: [NodeID])] = []
+    for (worker, request) in due {
+      waiting[worker] = nil
+      let messages =
+        configuration.isQuantized
+        ? reply(request.delivery, of: model, step: step, to: worker, at: time)
+        : messages(request.delivery, of: model, step: step)
+      for message in messages {
+        if let index = sent.firstIndex(where: { $0.message == message }) {
+          sent[index].receivers.append(worker)
+        } else {
+          sent.append((message, [worker]))
+        }
+      }
+    }
+    let vectorsFirst = sent.filter { $0.message.vector != nil } + sent.filter { $0.message.vector == nil }
+    return (vectorsFirst.map { .send($0, to: $1) }, due.map(\.key))
   }
 
   // MARK: Answers
@@ -76,28 +98,22 @@ struct ModelService {
   }
 
   /// The models of `first` and later steps, newest first, since a server that has fallen behind continues from that.
-  ///
-  /// - Parameter areSigned: a server may sign only one model of a step, which is the one that workers get.
-  mutating func history(from first: Int, areSigned: Bool) -> [Message] {
-    models.vectors(from: first).map { step, model in
-      .vector(.model, step: step, areSigned ? rounded(model, of: step) : model)
+  func history(from first: Int) -> [Message] { models.vectors(from: first).map { .vector(.model, step: $0, $1) } }
+
+  /// What `worker` gets of `model` now. Beyond its ration that is the hash, which another server's model may resolve.
+  mutating func reply(_ delivery: ModelDelivery, of model: Vector, step: Int, to worker: NodeID, at time: Duration)
+    -> [Message]
+  {
+    let granted = messages(delivery, of: model, step: step).filter { replies.grant($0, to: worker, at: time) }
+    return granted.isEmpty && replies.isRationing ? messages(.hash, of: model, step: step) : granted
+  }
+
+  private func messages(_ delivery: ModelDelivery, of model: Vector, step: Int) -> [Message] {
+    if delivery == .hash { return [.hash(.model, step: step, model.hash)] }
+    if case .deltas(let base) = delivery, step - base <= configuration.maxDeltasInReply, !configuration.sendsWholeModels {
+      let chain = (base..<step).compactMap { step in deltas[step].map { Message.delta(step: step, $0) } }
+      if chain.count == step - base { return chain + messages(.hash, of: model, step: step) }
     }
-  }
-
-  mutating func send(_ delivery: ModelDelivery, of model: Vector, step: Int, to workers: [NodeID]) -> [Action] {
-    workers.isEmpty ? [] : [.send(message(delivery, of: model, step: step), to: workers)]
-  }
-
-  mutating func message(_ delivery: ModelDelivery, of model: Vector, step: Int) -> Message {
-    let model = rounded(model, of: step)
-    return delivery == .hash ? .hash(.model, step: step, model.hash) : .vector(.model, step: step, model)
-  }
-
-  /// `model` in the precision in which workers get it.
-  private mutating func rounded(_ model: Vector, of step: Int) -> Vector {
-    if encoding.precision == .float32 { return model }
-    let rounded = roundedModels[step] ?? encoding.rounded(model).spilled
-    roundedModels[step] = rounded
-    return rounded
+    return [.vector(.model, step: step, model)]
   }
 }

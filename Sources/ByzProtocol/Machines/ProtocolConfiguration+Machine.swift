@@ -32,7 +32,7 @@ extension ProtocolConfiguration {
     if var server = trainer as? ServerMachine, let model = result?.model {
       server.signedResult = result
       trainer = server
-      signing?.signedFinalModel = encoding.rounded(model)
+      signing?.signedFinalModel = model
     }
     var machine: any Machine = trainer
     // Fewer servers cannot agree on a generation.

@@ -2,12 +2,12 @@
 extension ServerMachine {
   /// Answers a request with the model of `first`, so that a worker that asks several servers gets models of one step.
   /// If the server no longer keeps that, it sends its newest.
-  mutating func serve(_ worker: NodeID, modelFrom first: Int) -> [Action] {
+  mutating func serve(_ worker: NodeID, modelFrom first: Int, as delivery: ModelDelivery = .model) -> [Action] {
     // The worker may have restarted, and its explicit request replaces earlier ones.
     if first > step || isResuming { service.dropRequest(of: worker) }
     // A worker always begins by asking for step 0. Once no server needs that any more, computing it would cost a round.
     let isStartOver = first == 0 && step >= 2 && !configuration.isSynchronous
-    return deliver(.model, of: isStartOver ? service.models.newest?.step ?? 0 : first, to: worker)
+    return deliver(delivery, of: isStartOver ? service.models.newest?.step ?? 0 : first, to: worker)
   }
 
   /// Answers a momentum of `step`, which requests the next model or a newer one.
@@ -15,7 +15,8 @@ extension ServerMachine {
     let next = max(step + 1, service.models.newest?.step ?? 0)
     // A synchronous worker that is late cannot know whose turn it is.
     let isOutOfTurn = isLate && configuration.isSynchronous
-    return deliver(isOutOfTurn ? .model : configuration.delivery(from: id, to: worker, at: next), of: next, to: worker)
+    let delivery = isOutOfTurn ? .model : configuration.delivery(from: id, to: worker, at: next)
+    return deliver(delivery == .model && configuration.isQuantized ? .deltas(base: step) : delivery, of: next, to: worker)
   }
 
   /// Sends `worker` the model of `first` or a newer one, or its hash, as soon as there is one.
@@ -27,8 +28,8 @@ extension ServerMachine {
     guard let kept = service.models.vector(of: first) else { return [] }
     service.dropRequest(of: worker, upTo: kept.step)
     inputs.arrivals.modelSent(of: kept.step, to: worker, at: now)
-    let reply = service.message(delivery, of: kept.vector, step: kept.step)
-    return service.answer(worker, with: [reply], at: now) + lingering.resendDone(to: worker)
+    let reply = service.reply(delivery, of: kept.vector, step: kept.step, to: worker, at: now)
+    return reply.map { .send($0, to: [worker]) } + lingering.resendDone(to: worker)
   }
 
   mutating func serve(_ server: NodeID, gatherModelOf step: Int) -> [Action] {

@@ -9,7 +9,7 @@ extension ServerMachine {
 
   mutating func publishModel() -> [Action] {
     forgetOld()
-    let (answers, receivers) = service.publish(model, of: step)
+    let (answers, receivers) = service.publish(model, of: step, at: now)
     for worker in receivers { inputs.arrivals.modelSent(of: step, to: worker, at: now) }
     return answers
   }
@@ -43,11 +43,23 @@ extension ServerMachine {
     let selected = aggregate.selected.map { contributors[$0] }
     aggregated = (contributors, selected, sample)
     inputs.finish(with: contributors, selected: selected, at: now)
-    return aggregate.vector
+    return aggregate.vector.decoded
+  }
+
+  /// The model plus `factor` times `direction`. In a quantized run, the server adds the rounded delta that workers get.
+  mutating func updatedModel(adding factor: Float, times direction: Vector, after momentums: StepInputs) -> Vector {
+    guard let format = configuration.quantization(at: step) else {
+      let trained = model.dropLast(configuration.statistics).adding(factor, times: direction)
+      return appendingStatistics(of: momentums, to: trained)
+    }
+    let delta = appendingStatistics(of: momentums, to: direction.scaled(by: factor)).quantized(as: format)
+    let result = configuration.applying(delta, to: model)
+    service.update = (step, delta, result)
+    return result
   }
 
   /// Statistics of the model, such as running means, are the median of the workers'.
-  func appendingStatistics(of received: StepInputs, to trained: Vector) -> Vector {
+  private func appendingStatistics(of received: StepInputs, to trained: Vector) -> Vector {
     guard configuration.statistics > 0 else { return trained }
     let statistics = received.vectors.map { $0.vector.suffix(configuration.statistics) }
     return trained.joined(with: coordinatewiseMedian(of: statistics))
@@ -85,7 +97,7 @@ extension ServerMachine {
   func finalMajority(of models: [Vector]) -> Vector? {
     guard configuration.agreesOnInputs, step == configuration.training.steps - 1 else { return nil }
     let servers = configuration.quorums.servers.count
-    return models.first { one in 2 * models.count { $0 == one } > servers }?.decoded
+    return models.first { one in 2 * models.count { $0 == one } > servers }
   }
 
   /// Nil with momentum at the server, where an aggregate does not move the model by the rate.
@@ -147,7 +159,7 @@ extension ServerMachine {
     service.models.keep(model, of: step)
     // Workers get the final model without a request: a slow one may ask only after this server has ended.
     let receivers = workers.filter { inputs.departures.of(.worker)[$0] == nil }
-    return service.send(.model, of: model, step: step, to: receivers)
+    return (receivers.isEmpty ? [] : [.send(.vector(.model, step: step, model), to: receivers)])
       + lingering.begin(forMilliseconds: inputs.waitPolicy.lingerMilliseconds)
   }
 

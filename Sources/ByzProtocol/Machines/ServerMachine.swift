@@ -151,8 +151,7 @@ public struct ServerMachine: TrainingMachine {
   private mutating func update(with momentums: StepInputs) -> [Action] {
     let rate = Float(configuration.training.rate(at: step))
     let direction = recursion.update(gradient: aggregate(momentums))
-    let trained = model.dropLast(configuration.statistics).adding(-rate, times: direction)
-    let updated = appendingStatistics(of: momentums, to: trained)
+    let updated = updatedModel(adding: -rate, times: direction, after: momentums)
     guard updated.isFinite else {
       phase = .diverged
       return [.diverge(step: step)]

@@ -41,6 +41,7 @@ public struct WorkerMachine: TrainingMachine {
   /// Collects the servers' models. During a gradient computation it collects for the next step, or for the same one if
   /// a filter may still reject the candidate.
   var models: QuorumCollector
+  private var chains: DeltaChains
   var wait: QuorumWait
   var waitPolicy: WaitPolicy
   /// How much the worker computes in each step.
@@ -85,6 +86,7 @@ public struct WorkerMachine: TrainingMachine {
     self.configuration = configuration
     servers = configuration.quorums.serverIDs
     models = QuorumCollector(of: .model, by: servers, wanting: 0, in: configuration)
+    chains = DeltaChains(configuration)
     waitPolicy = WaitPolicy(configuration)
     work = configuration.work.reduced(to: workShare)
     wait = waitPolicy.wait(for: .model, step: 0)
@@ -92,7 +94,7 @@ public struct WorkerMachine: TrainingMachine {
     estimator = MomentumEstimator(configuration.training, statistics: configuration.statistics)
     divergence = DivergenceDetector(steps: configuration.training.steps)
     momentums = Retention(steps: configuration.settings.retainedSteps)
-    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension)
+    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension, precision: configuration.training.precision)
     lingering = Lingering(for: servers)
     departures = Departures(configuration.quorums)
     filters = PullFilters(configuration)
@@ -131,6 +133,7 @@ public struct WorkerMachine: TrainingMachine {
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
+    replies.isRationing = !lingering.hasBegun && waitPolicy.rationsReplies(at: now)
     if case .reconnected(let peer) = event, departures.forget(peer) { lingering.expect(peer) }
     if lingering.isOver { return [] }
     switch (phase, event) {
@@ -186,14 +189,18 @@ public struct WorkerMachine: TrainingMachine {
 
   private mutating func receive(_ message: Message, from sender: NodeID) -> [Action] {
     switch message {
-    case .vector where models.convicted.contains(sender), .hash where models.convicted.contains(sender):
+    case .vector where models.convicted.contains(sender), .hash where models.convicted.contains(sender),
+      .delta where models.convicted.contains(sender):
       return [.reject(from: sender, .convicted)]
     case .vector(_, let step, let model):
       let model = configuration.agreesOnInputs ? models.inbox.shared(model, of: step) : model
       if let rejection = models.inbox.take(model, step: step, from: sender) {
         return [.reject(from: sender, rejection)]
       }
+      chains.note(model, of: step, from: sender)
       return proceed()
+    case .delta(let step, let delta):
+      return chains.take(delta, of: step, from: sender).map { [.reject(from: sender, $0)] } ?? proceed()
     case .hash(_, let step, let hash):
       if let rejection = models.inbox.take(hash: hash, step: step, from: sender) {
         return [.reject(from: sender, rejection)]
@@ -209,8 +216,8 @@ public struct WorkerMachine: TrainingMachine {
     case .counts(let received):
       counts[sender] = received
       return reportCounts()
-    case .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation:
-      // `rejection` drops votes and forwarded vectors, which only servers get. The wrappers handle the rest.
+    case .deltaRequest, .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation:
+      // `rejection` drops what only servers get. The wrappers handle the rest.
       return []
     case .left(let step):
       departures.note(sender, leftAt: step)
@@ -280,6 +287,7 @@ extension WorkerMachine {
   mutating func collect() -> [Action] {
     guard case .collecting = phase else { return [] }
     models.inbox.resolveHashes()
+    if configuration.isQuantized { models.inbox.resolveHashes(by: &chains) }
     let quorum = models.quorum
     if let step = models.inbox.newestStep(heldFrom: quorum) {
       // Waiting for more models of an old step would make the worker fall further behind.
@@ -299,7 +307,7 @@ extension WorkerMachine {
     // By withholding its first model, a server could make a late worker wait longer than the other servers wait for
     // that worker. So request the models of step 1, whose arrival ends the wait.
     let asksAhead = models.wanted == 0 && !timers.isEmpty && configuration.agreesOnInputs
-    return asksAhead ? timers + [.send(.request(.model, step: 1), to: senders)] : timers
+    return asksAhead ? timers + chains.request(1, from: senders) : timers
   }
 
   /// Whether the final models that have arrived confirm their median. With few servers, a quorum of them may never
@@ -320,7 +328,7 @@ extension WorkerMachine {
     var requests: [Action] = []
     if let share = wait.takeShare() {
       wait.prolong(by: min(share.limit, configuration.agreementDeltaMilliseconds))
-      requests = [.send(.request(.model, step: reached), to: models.missing(reached))]
+      requests = chains.request(reached, from: models.missing(reached))
     }
     return wait.runGrace().map { requests + $0 }
   }
@@ -342,6 +350,7 @@ extension WorkerMachine {
     for server in servers where !contributors.contains(server) { noteAbsent(server) }
     for server in contributors { notePresent(server) }
     if configuration.areVectorsSigned { keptQuorum.keep(vectors, of: step) }
+    chains.rebase(on: parameters, of: step, from: vectors)
     models.inbox.want(step + 1)
     if step == configuration.training.steps {
       return [.notify(.finalModel(parameters, contributors: contributors))] + linger(.completed)
@@ -385,20 +394,25 @@ extension WorkerMachine {
       waitPolicy.beginStep(at: now)
       return collectFromAll(afterPulling: false)
     }
-    guard newest.count >= quorum else { return [] }
-    // One of these servers had to send its whole model, so either it is Byzantine or the servers' models differ.
-    let requests = models.requestUnresolved()
+    guard newest.count - servers.count(where: awaitsDelta) >= quorum else { return [] }
+    // One of these servers had to send its model or delta, so either it is Byzantine or the servers' models differ.
+    let requests = models.requestUnresolved { [chains, step = models.wanted] in chains.request(step, from: $0) }
     guard newest[0] > models.wanted, !wait.hasRequestedEarly else { return requests }
     // Some servers left this step before the worker requested their models, which they still keep.
     wait.hasRequestedEarly = true
     return requests + ask(missing.filter { !hasAnswered($0, at: models.wanted) })
   }
 
+  /// Whether it is the turn of `server` to send a delta, and only its hash has arrived.
+  private func awaitsDelta(of server: NodeID) -> Bool {
+    let step = models.wanted
+    return configuration.isQuantized && configuration.delivery(from: server, to: id, at: step) == .model
+      && models.inbox.isUnresolved(step, by: server) && !chains.hasDelta(before: step, from: server)
+  }
+
   private var missing: [NodeID] { models.missing(models.wanted) }
 
-  func ask(_ peers: [NodeID]) -> [Action] {
-    peers.isEmpty ? [] : [.send(.request(.model, step: models.wanted), to: peers)]
-  }
+  func ask(_ peers: [NodeID]) -> [Action] { chains.request(models.wanted, from: peers) }
 
   /// If any server is ahead, requests newer models from the servers that have already sent theirs. The others may have
   /// skipped or discarded the wanted step, so a quorum may exist only for a newer one. At the end of a run, servers
@@ -408,7 +422,7 @@ extension WorkerMachine {
     guard models.newestSteps.first ?? 0 > models.wanted else { return [] }
     let next = Dictionary(grouping: holders) { (models.inbox.newestStep(from: $0) ?? models.wanted) + 1 }
     return next.filter { $0.key < configuration.modelSteps }.sorted { $0.key < $1.key }
-      .map { .send(.request(.model, step: $0.key), to: $0.value) }
+      .flatMap { chains.request($0.key, from: $0.value) }
   }
 }
 
@@ -419,7 +433,7 @@ extension WorkerMachine {
     let step = candidate.step
     restoreMomentum(for: step)
     waitPolicy.gradientTime = now - computingSince
-    let (momentum, isFinite) = momentum(of: gradient, at: candidate.parameters)
+    let (momentum, isFinite) = momentum(of: gradient, at: candidate.parameters, step: step)
     divergence.record(isFinite: isFinite)
     if divergence.hasDiverged {
       phase = .diverged
@@ -460,11 +474,11 @@ extension WorkerMachine {
   ///
   /// After a non-finite gradient or momentum, the estimator keeps its previous state, and the worker sends its last
   /// momentum again, or zeros before the first. Non-finite statistics are replaced by those of the model.
-  private mutating func momentum(of gradient: Vector, at parameters: Vector) -> (vector: Vector, isFinite: Bool) {
+  private mutating func momentum(of gradient: Vector, at parameters: Vector, step: Int) -> (vector: Vector, isFinite: Bool) {
     let previous = estimator
-    let encoding = configuration.encoding
-    let momentum = encoding.rounded(
-      estimator.update(gradient: gradient, at: parameters, share: work.share(of: configuration.work)))
+    let format = configuration.quantization(at: step)
+    let momentum = estimator.update(gradient: gradient, at: parameters, share: work.share(of: configuration.work))
+      .quantized(as: format)
     if momentum.isFinite { return (momentum.spilled, true) }
     let statistics = configuration.statistics
     var own = momentum.dropLast(statistics)
@@ -473,7 +487,7 @@ extension WorkerMachine {
       own = momentums.newest?.vector.dropLast(statistics) ?? previous.state ?? Vector(repeating: 0, count: own.count)
     }
     let source = momentum.suffix(statistics).isFinite ? momentum : parameters
-    return (encoding.rounded(own.joined(with: source.suffix(statistics))), false)
+    return (own.joined(with: source.suffix(statistics)).quantized(as: format), false)
   }
 
   /// Forwards the inputs of the last median to a server that may be lagging, if their step is at least `first`.

@@ -145,6 +145,20 @@ extension Inbox {
     }
   }
 
+  /// Replaces unresolved hashes by the models to which their senders' deltas lead.
+  mutating func resolveHashes(by chains: inout DeltaChains) {
+    for entry in unresolved where rejection(of: entry.step, from: entry.peer) == nil {
+      switch chains.follow(entry.peer, to: entry.step, hash: entry.hash) {
+      case .model(let model):
+        insert(model, step: entry.step, from: entry.peer)
+        resolveHashes()
+      case .mismatch:
+        for index in unresolved.indices where unresolved[index].peer == entry.peer { unresolved[index].isRequested = false }
+      case .incomplete: break
+      }
+    }
+  }
+
   /// The peers that must still be asked, so that `count` are asked for each unresolved hash of the wanted step.
   mutating func takePeersToAsk(_ count: Int, besides convicted: Set<NodeID>) -> [NodeID] {
     var peers: [NodeID] = []

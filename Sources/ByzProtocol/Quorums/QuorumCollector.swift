@@ -66,10 +66,13 @@ struct QuorumCollector {
 
   /// Requests the vectors of the wanted step of which peers have sent only hashes. Of the f_ps + 1 that are asked for
   /// each, one is honest.
-  mutating func requestUnresolved() -> [Action] {
+  ///
+  /// - Parameter ask: makes the requests; nil for those of whole vectors.
+  mutating func requestUnresolved(by ask: (([NodeID]) -> [Action])? = nil) -> [Action] {
     let asked = inbox.takePeersToAsk(quorums.servers.byzantine + 1, besides: convicted)
     guard !asked.isEmpty else { return [] }
-    return [.send(.request(kind, step: wanted), to: asked), .report(.inputs(step: wanted, .requested(asked.count)))]
+    let requests = ask?(asked) ?? [.send(.request(kind, step: wanted), to: asked)]
+    return requests + [.report(.inputs(step: wanted, .requested(asked.count)))]
   }
 
   mutating func exclude(_ peer: NodeID) {

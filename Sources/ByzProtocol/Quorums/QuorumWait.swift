@@ -152,6 +152,11 @@ struct WaitPolicy {
     stepTimes.median.map { time - began >= $0 + $0 } ?? true
   }
 
+  /// Whether peers get only their rations (`ReplyThrottle`).
+  func rationsReplies(at time: Duration) -> Bool {
+    configuration.isQuantized && !configuration.sendsWholeModels && !isLate(at: time)
+  }
+
   /// How long a node serves others after the last step. On slow links, that is the time of a few steps.
   var lingerMilliseconds: Int {
     let minLinger = configuration.settings.lingerMilliseconds

@@ -26,7 +26,7 @@ extension ServerMachine {
   /// Sends a server that has fallen behind all vectors of `first` and newer steps, and of the gather before `first`,
   /// which it will skip.
   mutating func serve(_ server: NodeID, historyFrom first: Int) -> [Action] {
-    let models = service.history(from: first, areSigned: configuration.areVectorsSigned)
+    let models = service.history(from: first)
     let forwarded = [resumption.newestFetchedQuorum, catchUp.keptQuorum].flatMap {
       $0?.messages(for: server, from: first, configuration.adoptionQuorum, by: id) ?? []
     }

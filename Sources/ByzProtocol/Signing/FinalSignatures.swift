@@ -11,7 +11,7 @@ struct FinalSignatures {
   private let id: NodeID
   private let configuration: ProtocolConfiguration
   private let signing: Signing
-  /// The first statement of each server and precision in the node's generation.
+  /// The first statement of each server in the node's generation.
   private var known: [SignedStatement]
 
   init(of id: NodeID, _ configuration: ProtocolConfiguration, _ signing: Signing) {
@@ -21,54 +21,39 @@ struct FinalSignatures {
     known = signing.persistedStatements.filter { $0.statement.isOfFinalModel && signing.signer.isGenuine($0) }
   }
 
-  /// Whether the node lacks a certificate of `generation` for the exact or the rounded model, in a run that gives them.
+  /// Whether the node lacks a certificate of `generation`, in a run that gives them.
   func areIncomplete(in generation: Int) -> Bool {
     guard configuration.agreesOnInputs else { return false }
     let statements = known.map(\.statement).filter { $0.generation == generation }
-    return [configuration.training.precision, .float32].contains { precision in
-      let byModel = Dictionary(grouping: statements.filter { $0.subject == .finalModel(precision) }, by: \.hash)
-      return byModel.values.allSatisfy { $0.count < configuration.quorums.certificateSize }
-    }
+    let byModel = Dictionary(grouping: statements, by: \.hash)
+    return byModel.values.allSatisfy { $0.count < configuration.quorums.certificateSize }
   }
 
   /// The one of `checkpoints` with the final model that an earlier process has signed in the node's generation.
   func signedCheckpoint(among checkpoints: [Checkpoint]) -> Checkpoint? {
     guard let last = checkpoints.first(where: { $0.step == configuration.training.steps }), let model = last.model
     else { return nil }
-    let hash = signing.exportedHash(configuration.encoding.rounded(model))
-    let statement = Statement(by: id, of: .finalModel(configuration.training.precision), in: signing.generation, hash)
+    let statement = Statement(by: id, of: .finalModel, in: signing.generation, signing.exportedHash(model))
     return known.contains { $0.statement == statement } ? last : nil
   }
 
   /// `actions`, with this server's signatures before each final model that it sends.
-  mutating func add(to actions: [Action], of machine: any Machine, in generation: Int) -> [Action] {
+  mutating func add(to actions: [Action], in generation: Int) -> [Action] {
     let last = configuration.training.steps
     var result = actions
     var added = 0
     for (index, action) in actions.enumerated() {
       guard case .send(.vector(.model, last, let model), let receivers) = action else { continue }
-      let preceding =
-        own(in: generation).isEmpty
-        ? sign(model, of: machine, in: generation) : send(to: receivers, in: generation)
+      let preceding = own(in: generation).isEmpty ? sign(model, in: generation) : send(to: receivers, in: generation)
       result.insert(contentsOf: preceding, at: index + added)
       added += preceding.count
     }
     return result
   }
 
-  /// - Parameter sent: the final model in the precision of the run.
-  private mutating func sign(_ sent: Vector, of machine: any Machine, in generation: Int) -> [Action] {
-    let precision = configuration.training.precision
-    var models = [(precision, sent)]
-    if precision != .float32, let exact = machine.checkpoints.last?.model, configuration.encoding.rounded(exact) == sent
-    {
-      models.append((.float32, exact))
-    }
-    let persisted = models.flatMap { precision, model in
-      let statement = Statement(by: id, of: .finalModel(precision), in: generation, signing.exportedHash(model))
-      return keep(signing.signer.sign(statement))
-    }
-    return persisted + send(to: configuration.quorums.peers(of: id), in: generation)
+  private mutating func sign(_ model: Vector, in generation: Int) -> [Action] {
+    let statement = Statement(by: id, of: .finalModel, in: generation, signing.exportedHash(model))
+    return keep(signing.signer.sign(statement)) + send(to: configuration.quorums.peers(of: id), in: generation)
   }
 
   /// Sends this server's signatures, if it has signed.
@@ -80,7 +65,7 @@ struct FinalSignatures {
 
   /// Keeps the signatures of `server` itself.
   mutating func receive(_ statements: [SignedStatement], from server: NodeID, in generation: Int) -> [Action] {
-    guard configuration.agreesOnInputs, server.role == .server, statements.count <= Precision.allCases.count,
+    guard configuration.agreesOnInputs, server.role == .server, statements.count == 1,
       statements.allSatisfy({ $0.statement.isOfFinalModel && $0.statement.author == server })
     else { return [.reject(from: server, .unexpected)] }
     let new = statements.filter { $0.statement.generation == generation && !isKnown($0.statement) }
@@ -107,6 +92,6 @@ struct FinalSignatures {
 
 extension Quorums {
   /// The fewest servers that are more than (n + f) / 2. Any two such sets have an honest server in common, which signs
-  /// only one model in a generation, in each precision.
+  /// only one model in a generation.
   package var certificateSize: Int { (servers.count + servers.byzantine) / 2 + 1 }
 }

@@ -32,7 +32,7 @@ public struct Signing: Sendable {
   public let reservationInterval: Duration
   /// The hash that the certificate of an exported model is about. A simulated run exports nothing.
   package var exportedHash: @Sendable (Vector) -> Statement.Hash = { $0.hash }
-  /// The final model that an earlier process has signed in `generation`, as workers get it.
+  /// The final model that an earlier process has signed in `generation`.
   var signedFinalModel: Vector?
 
   public init(

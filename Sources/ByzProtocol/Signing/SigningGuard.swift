@@ -114,9 +114,8 @@ struct SigningGuard {
       actions += reserve(position, at: time) + [action]
     case .signing, .lost:
       // The momentum would also have been the request for the next model.
-      let next = step + 1
       guard case .vector(.momentum, _, _) = message else { return }
-      actions.append(.send(.request(.model, step: next), to: receivers))
+      actions.append(.send(configuration.requestForModel(after: step), to: receivers))
     }
   }
 

@@ -62,7 +62,7 @@ public struct SigningMachine: Machine {
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     if awaitsSignatures { return awaitSignatures(event) }
-    let actions = finalSignatures.add(to: react(to: event, at: time), of: machine, in: generation)
+    let actions = finalSignatures.add(to: react(to: event, at: time), in: generation)
     guard case .finish? = actions.last, !hasLeft, finalSignatures.areIncomplete(in: generation) else { return actions }
     // A server's `done` may have overtaken its signatures.
     awaitsSignatures = true

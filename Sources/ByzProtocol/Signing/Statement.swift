@@ -8,8 +8,8 @@ public struct Statement: Hashable, Sendable {
     case vector(VectorKind, step: Int)
     /// The author's incarnation: a random number, which is new when the node is started without its records.
     case incarnation
-    /// A server's model after the last step, as a file with it is hashed. Workers get it in the run's precision.
-    case finalModel(Precision)
+    /// A server's model after the last step, as a file with it is hashed.
+    case finalModel
   }
 
   /// The hash of a vector (`Vector.hash`) or of an exported model, or the random number of an incarnation.
@@ -138,10 +138,11 @@ extension Statement.Hash {
 }
 
 /// The bytes in a message: the author's role (0 for a server, 1 for a worker), the kind of vector (0 for an
-/// incarnation, 32 or 16 for a final model with that many bits), two zeros, the author's index (4 bytes,
+/// incarnation, 32 for a final model), two zeros, the author's index (4 bytes,
 /// little-endian), the step and the generation (4 bytes each), the hash (32) and the signature (64).
 extension SignedStatement {
   public static let length = 112
+  private static let finalModelKind: UInt8 = 32
 
   public var bytes: [UInt8] {
     var kind = UInt8(0)
@@ -150,7 +151,7 @@ extension SignedStatement {
       kind = ownKind.rawValue
       step = ownStep
     }
-    if case .finalModel(let precision) = statement.subject { kind = precision.bits }
+    if statement.isOfFinalModel { kind = Self.finalModelKind }
     let role: UInt8 = statement.author.role == .server ? 0 : 1
     let numbers = [statement.author.index, step, statement.generation]
     return [role, kind, 0, 0] + numbers.flatMap { withUnsafeBytes(of: UInt32(clamping: $0).littleEndian, Array.init) }
@@ -169,9 +170,9 @@ extension SignedStatement {
     if let kind = VectorKind(rawValue: bytes[1]) {
       guard kind.sender == author.role else { return nil }
       subject = .vector(kind, step: Int(step))
-    } else if let precision = Precision.allCases.first(where: { $0.bits == bytes[1] }) {
+    } else if bytes[1] == Self.finalModelKind {
       guard author.role == .server, step == 0 else { return nil }
-      subject = .finalModel(precision)
+      subject = .finalModel
     } else {
       guard bytes[1] == 0, step == 0, generation == 0 else { return nil }
       subject = .incarnation
@@ -179,10 +180,6 @@ extension SignedStatement {
     let hash = Statement.Hash(at: UnsafeRawBufferPointer(rebasing: bytes[16..<48]))
     self.init(Statement(by: author, of: subject, in: Int(generation), hash), signature: Array(bytes[48...]))
   }
-}
-
-extension Precision {
-  fileprivate var bits: UInt8 { self == .float32 ? 32 : 16 }
 }
 
 extension UnsafeRawBufferPointer {

@@ -2,7 +2,7 @@ import ByzNumerics
 import CCrypto
 
 extension Vector {
-  /// The SHA-256 hash of the elements as little-endian binary32. It is computed once.
+  /// The SHA-256 hash of the bytes in which the vector travels. It is computed once.
   package var hash: Statement.Hash {
     knownHash.withLock { known in
       let hash = known.map(Statement.Hash.init) ?? Statement.Hash(of: [self])
@@ -16,7 +16,7 @@ extension Vector {
 }
 
 extension Statement.Hash {
-  /// The SHA-256 hash of the elements of all `vectors`.
+  /// The SHA-256 hash of the bytes of all `vectors`.
   ///
   /// Hashing is a server's largest cost. OpenSSL uses the processor's SHA instructions, which libsodium does not.
   init(of vectors: [Vector]) {

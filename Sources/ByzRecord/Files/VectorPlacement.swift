@@ -41,7 +41,7 @@ package struct VectorPlacement {
     chosenMemory = variables[Self.memoryVariable]
   }
 
-  /// Whether the run's vectors are large enough for a store, also in half precision.
+  /// Whether the run's vectors are large enough for a store.
   package var areVectorsLarge: Bool { topology.vectorBytes > 2 * VectorStore.minBytes }
 
   /// The budget of a node in bytes, if `nodes` share the host; nil if its vectors are ordinary memory.
@@ -149,8 +149,9 @@ extension VectorPlacement {
     let directory = chosenDirectory ?? run
     let disk = fileSystem(directory)
     let who = nodes.count == 1 ? "\(first) needs" : "the \(nodes.count) nodes need"
-    let halving = topology.training.precision == .float32 ? ", set training.precision: bfloat16" : ""
-    let advice = "set \(Self.directoryVariable) to a directory on a larger disk\(halving), or run fewer nodes here"
+    let mayQuantize = topology.training.precision == .float32 && topology.protocolKind == .agreed
+    let smaller = mayQuantize ? ", set training.precision: int8" : ""
+    let advice = "set \(Self.directoryVariable) to a directory on a larger disk\(smaller), or run fewer nodes here"
     // A program's tensors may be on a GPU.
     let tensors = access("/proc/driver/nvidia", F_OK) == 0 ? 0 : footprint.tensors
     let memory = tensors + (disk.isInMemory ? footprint.vectors : 0)

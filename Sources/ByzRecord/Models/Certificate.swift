@@ -12,7 +12,6 @@ package struct Certificate: Equatable {
   /// The digest of the run's topology.
   let run: [UInt8]
   let generation: Int
-  let precision: Precision
   /// By server.
   package let signatures: [NodeID: [UInt8]]
   /// Nil if one person has run all nodes.
@@ -21,7 +20,7 @@ package struct Certificate: Equatable {
   /// The servers whose signature is valid for the model with `hash`, under the keys of `topology`.
   func signers(ofModel hash: Statement.Hash, in topology: Topology) -> [NodeID] {
     topology.quorums.serverIDs.filter { server in
-      let statement = Statement(by: server, of: .finalModel(precision), in: generation, hash.bound(to: terms))
+      let statement = Statement(by: server, of: .finalModel, in: generation, hash.bound(to: terms))
       return SignedStatement(statement, signature: signatures[server] ?? [])
         .isGenuine(under: topology.publicKeys, run: run)
     }
@@ -33,7 +32,7 @@ extension Certificate {
   init?(_ text: String) {
     guard let members = (try? StrictJSON(text.utf8))?.members,
       let run = members["run"]?.bytes, let generation = members["generation"]?.number,
-      let precision = members["precision"]?.text.flatMap({ Precision(rawValue: $0.text) }),
+      members["precision"]?.text == "float32",
       let entries = members["signatures"]?.members
     else { return nil }
     var signatures: [NodeID: [UInt8]] = [:]
@@ -41,7 +40,7 @@ extension Certificate {
       guard let server = NodeID(name.text), "\(server)" == name.text, let signature = entry.bytes else { return nil }
       signatures[server] = signature
     }
-    self.init(run: run, generation: generation, precision: precision, signatures: signatures)
+    self.init(run: run, generation: generation, signatures: signatures)
     if let hash = members["terms"]?.bytes, let files = members["files"]?.text {
       terms = SignedTerms(hash: hash, files: files.text.split(separator: "\n").map(String.init))
     }
@@ -52,7 +51,7 @@ extension Certificate {
     let entries = signatures.map { (ExactText("\($0.key)"), StrictJSON.text(ExactText($0.value.hexadecimal))) }
     var members: [ExactText: StrictJSON] = [
       "run": .text(ExactText(run.hexadecimal)), "generation": .number(generation),
-      "precision": .text(ExactText(precision.rawValue)),
+      "precision": .text("float32"),
       "signatures": .object(Dictionary(uniqueKeysWithValues: entries)),
     ]
     if let terms {
@@ -86,7 +85,7 @@ extension RunDirectory {
   package func add(_ signed: SignedStatement, toSignaturesOf node: NodeID, in topology: Topology) throws {
     let all = finalSignatures(of: node, in: topology) + [signed]
     let kept = topology.quorums.serverIDs.flatMap { server in
-      all.filter { $0.statement.author == server }.suffix(Self.keptGenerations * Precision.allCases.count)
+      all.filter { $0.statement.author == server }.suffix(Self.keptGenerations)
     }
     try replaceFile(at: path(of: .signatures, node), with: Data(kept.map { "\($0.bytes.hexadecimal)\n" }.joined().utf8))
   }
@@ -114,20 +113,16 @@ extension RunDirectory {
     }
   }
 
-  /// Divides signatures of one hash by their generation and precision.
+  /// Divides signatures of one hash by their generation.
   private static func certificates(from matching: [SignedStatement], _ terms: SignedTerms?, in topology: Topology)
     -> [Certificate]
   {
     let generations = Set(matching.map(\.statement.generation)).sorted()
-    return generations.flatMap { generation in
-      Precision.allCases.map { precision in
-        let signatures = matching.filter {
-          $0.statement.generation == generation && $0.statement.subject == .finalModel(precision)
-        }
-        return Certificate(
-          run: topology.digest, generation: generation, precision: precision,
-          signatures: signatures.reduce(into: [:]) { $0[$1.statement.author] = $1.signature }, terms: terms)
-      }
+    return generations.map { generation in
+      let signatures = matching.filter { $0.statement.generation == generation }
+      return Certificate(
+        run: topology.digest, generation: generation,
+        signatures: signatures.reduce(into: [:]) { $0[$1.statement.author] = $1.signature }, terms: terms)
     }
   }
 }

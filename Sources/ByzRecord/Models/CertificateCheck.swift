@@ -19,7 +19,6 @@ package struct CertificateCheck: Encodable {
   private let topologyDigest: String
   private var modelHash: String?
   private var generation: Int?
-  private var precision: String?
   private(set) var signedBy: [String] = []
   private var invalidSignatures: [String] = []
   private let signaturesNeeded: Int
@@ -58,7 +57,6 @@ package struct CertificateCheck: Encodable {
     }
     try check(certificate.terms, in: topology, program)
     generation = certificate.generation
-    precision = certificate.precision.rawValue
     let signers = certificate.signers(ofModel: hash, in: topology)
     signedBy = signers.map(\.description)
     invalidSignatures = Set(certificate.signatures.keys).subtracting(signers).sorted().map(\.description)
@@ -123,11 +121,10 @@ package struct CertificateCheck: Encodable {
   }
 
   private func meaning(tolerating byzantine: Int) -> [String] {
-    let rounding = precision == Precision.float32.rawValue ? "" : ", rounded to \(precision ?? "") as workers get them"
     let bound = byzantine == 1 ? "one server is" : "\(byzantine) servers are"
     var lines = [
-      "If at most \(bound) Byzantine, this proves that honest servers ended the run with these numbers\(rounding), and "
-        + "with these names of tensors, columns and classes. No other \(precision ?? "") model of generation "
+      "If at most \(bound) Byzantine, this proves that honest servers ended the run with these numbers, and "
+        + "with these names of tensors, columns and classes. No other model of generation "
         + "\(generation ?? 0) of this run can be certified.",
       "That relies on the keys in the topology, so confirm its digest with the members of the run.",
       "It does not prove that the model is good, that it has no backdoor, or which data it has learned from.",

@@ -3,8 +3,8 @@ import ByzProtocol
 import ByzTopology
 
 extension RunDirectory {
-  /// The model with which `worker` has ended: a median of the servers' models after the last step, in the
-  /// precision in which they travel. It is as trustworthy as that worker.
+  /// The model with which `worker` has ended: a median of the servers' models after the last step.
+  /// It is as trustworthy as that worker.
   ///
   /// - Throws: if the worker has not got that model, or its file is damaged.
   public func finalModel(of worker: NodeID, in topology: Topology) throws -> Vector {

@@ -269,25 +269,32 @@ public struct TopologyReport {
     let dimension = topology.model.dimension
     let steps = topology.training.steps
     let parts = traffic.flows.grouped { $0.name }.map { "  \($0[0].name): \(byteSize(traffic.bytes(of: $0[0].name)))" }
-    let halving =
-      topology.training.precision == .float32
-      ? "training.precision: bfloat16 would halve the vectors"
-      : "half as many steps with training.local_steps: \(2 * topology.training.localSteps) would halve the whole"
     return """
       a step with d = \(dimension), a vector of \(byteSize(4 * Double(dimension))):
       \(parts.joined(separator: "\n"))
-        all \(steps) steps: \(byteSize(traffic.bytes() * Double(steps)))
-        (\(halving))
-      \(links(traffic).joined(separator: "\n"))
+        all \(steps) steps: \(byteSize(traffic.bytes() * Double(steps) + traffic.endBytes))
+      \((links(traffic) + quantizing(traffic)).joined(separator: "\n"))
       """
+  }
+
+  private func host(of node: NodeID) -> String? { topology.nodes[node]?.resolvedHost ?? topology.nodes[node]?.site }
+
+  private var nodesByHost: [[NodeID]] { topology.quorums.nodeIDs.grouped { host(of: $0) ?? "\($0)" } }
+
+  /// A line that names `int8`, if that saves a host more than a second in a step at 100 Mbit/s.
+  private func quantizing(_ traffic: TrafficEstimate) -> [String] {
+    guard topology.protocolKind == .agreed, topology.training.precision == .float32 else { return [] }
+    let seconds = [traffic, TrafficEstimate(topology.with { $0.training.precision = .int8 })].map { traffic in
+      nodesByHost.map(traffic.link).map { 8 * ($0.sent + $0.received) / 100e6 }.max() ?? 0
+    }
+    let saved = seconds[0] - seconds[1]
+    return saved > 1 ? ["  training.precision: int8 would save \(short(saved)) s in each step at 100 Mbit/s"] : []
   }
 
   /// A table of the hosts' links. Both directions add up to the time, since models go out before momentums come in.
   private func links(_ traffic: TrafficEstimate) -> [String] {
-    func host(of node: NodeID) -> String? { topology.nodes[node]?.resolvedHost ?? topology.nodes[node]?.site }
     let speeds = [20, 100, 1000]
-    let hosts = topology.quorums.nodeIDs.grouped { host(of: $0) ?? "\($0)" }
-    let rows = hosts.grouped { $0.map(\.role) }.map { alike in
+    let rows = nodesByHost.grouped { $0.map(\.role) }.map { alike in
       let (sent, received) = traffic.link(of: alike[0])
       let names = alike.compactMap { host(of: $0[0]) }
       return [

@@ -13,6 +13,8 @@ struct TrafficEstimate {
   }
 
   private(set) var flows: [Flow] = []
+  /// What a run adds to its steps, since all servers send the first and the last model whole.
+  private(set) var endBytes = 0.0
   private let quorums: Quorums
 
   private static let header = Double(WireFormat.headerLength)
@@ -25,17 +27,19 @@ struct TrafficEstimate {
     func add(_ name: String, _ sender: Role, _ receiver: Role, _ bytes: Double) {
       flows.append(Flow(name: name, sender: sender, receiver: receiver, bytes: bytes))
     }
-    func vector(_ kind: VectorKind, to role: Role) -> Double {
-      Self.header + Double(configuration.encoding.byteCount(of: kind, to: role, elements: topology.model.dimension))
-    }
+    let model = Self.header + Double(topology.vectorBytes)
+    let momentum = Self.header + Double(configuration.momentumBytes)
     let hash = Self.header + Double(Statement.Hash.length)
     let byzantine = Double(quorums.servers.byzantine)
     let pulled = topology.isSynchronous ? 1 + (servers - 1) * gathers + byzantine / servers : servers
     let models = (topology.agreesOnInputs ? byzantine + 1 : pulled) / servers
-    let hashes = topology.agreesOnInputs ? 1 - models : 0
-    add("models to workers", .server, .worker, models * vector(.model, to: .worker) + hashes * hash)
-    add("momentums to servers", .worker, .server, vector(.momentum, to: .server))
-    add("gathers", .server, .server, gathers * (topology.agreesOnInputs ? hash : vector(.gatherModel, to: .server)))
+    let hashes = configuration.isQuantized ? 1 : topology.agreesOnInputs ? 1 - models : 0
+    // A delta is as large as a momentum.
+    let usual = models * momentum + hashes * hash
+    add("models to workers", .server, .worker, usual)
+    endBytes = (2 * model - usual) * servers * Double(quorums.workers.count)
+    add("momentums to servers", .worker, .server, momentum)
+    add("gathers", .server, .server, gathers * (topology.agreesOnInputs ? hash : model))
     let counts = 1 / Double(min(10, topology.training.evaluateEvery))
     add("other messages", .server, .worker, counts * (Self.header + Double(MomentumCounts.length)))
     if topology.isSynchronous { add("other messages", .worker, .server, models * Self.header) }

@@ -10,9 +10,8 @@ struct AgreementChecker {
   private let planEnd: VirtualTime
   /// Without those whose program has failed or left, which no plan foresees.
   var promptWorkers: Set<NodeID>
-  /// The models that only some honest servers have reported so far.
-  private var models: [Int: (model: Vector, reports: Int)] = [:]
-  private let honestServers: Int
+  /// The first model that an honest server has reported of each recent step.
+  private var models: [Int: Vector] = [:]
   private var highestStep = 0
   /// The highest step at the last failure, or at the last thing that a server did because of one.
   private var disturbedStep = -1
@@ -29,7 +28,6 @@ struct AgreementChecker {
     self.configuration = configuration
     self.planEnd = planEnd
     hasFailures = !topology.schedule.deliversSoon
-    honestServers = topology.quorums.serverIDs.count { topology.faults[$0] == nil }
     promptWorkers = Set(topology.promptWorkers)
   }
 
@@ -55,6 +53,10 @@ struct AgreementChecker {
     case .report(.inputs(let step, .clearedMemory)):
       let isDue = configuration.isFirstGather(after: step, in: configuration.strictMemoryCheckEvery)
       return isUndisturbed && !isDue ? "cleared its memory after step \(step), although honest ones were equal" : nil
+    case .computeGradient(let step, _, _, _, let model) where isUndisturbed:
+      return models[step] ?? model == model ? nil : "computes step \(step) at other bits than the servers' model has"
+    case .notify(.finalModel(let model, _)) where isUndisturbed:
+      return models[configuration.training.steps] == model ? nil : "ends with other bits than the servers' model has"
     case .enter:
       defer { hasGeneration = true }
       firstCompleteStep = max(firstCompleteStep, highestStep + 3)
@@ -71,16 +73,16 @@ struct AgreementChecker {
   private mutating func note(_ model: Vector, of step: Int, at time: VirtualTime) -> String? {
     highestStep = max(highestStep, step)
     if hasFailures, time <= planEnd { disturbedStep = highestStep }
-    let known = models[step] ?? (model, 0)
-    models[step] = known.reports + 1 < honestServers ? (known.model, known.reports + 1) : nil
-    models[step - Self.maxLag] = nil
-    guard known.model != model else { return nil }
+    let known = models[step] ?? model
+    models[step] = known
+    models[step - maxLag] = nil
+    guard known != model else { return nil }
     newestUnequalStep = max(newestUnequalStep ?? 0, step)
     return isUndisturbed ? "has another model of step \(step) than an honest server before it" : nil
   }
 
-  /// A server that lags by more steps has adopted a model.
-  private static let maxLag = 100
+  /// A node that lags by more steps has skipped them.
+  private var maxLag: Int { configuration.agreementReach + 2 * configuration.settings.retainedSteps }
 
   /// At the end of the run: a sentence if models have differed after the memories had to be repaired.
   var lastingDifference: String? {

@@ -48,7 +48,7 @@ struct CertificateChecker {
   func hasCertificate(_ node: NodeID) -> Bool {
     let matching = statements[node, default: []].filter { $0.hash == finalModels[node] }
     return matching.contains { one in
-      matching.count { $0.generation == one.generation && $0.subject == one.subject } >= signaturesNeeded
+      matching.count { $0.generation == one.generation } >= signaturesNeeded
     }
   }
 }

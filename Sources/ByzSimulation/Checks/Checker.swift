@@ -22,7 +22,7 @@ struct Checker {
   private var gatherModels: [Int: CoordinateRange] = [:]
   /// The range of the results of each gather; nil unless gathers must contract.
   private var gatherResults: [Int: CoordinateRange]?
-  /// In synchronous runs: digests of the honest servers' models as workers receive them, keyed by step.
+  /// In synchronous runs: digests of the honest servers' models, keyed by step.
   private var fingerprints: [Int: Set<UInt64>] = [:]
   private var maxStep = 0
   /// The number of steps for which ranges and digests are kept. It is lower for large models, to save memory.
@@ -45,7 +45,7 @@ struct Checker {
     roster = Roster(configuration.quorums)
     nodes = roster.all.map { _ in CheckedNode(steps: configuration.modelSteps) }
     includeModel(initialParameters, at: 0)
-    fingerprints[0] = [TraceDigest.of(configuration.encoding.rounded(initialParameters))]
+    fingerprints[0] = [TraceDigest.of(initialParameters)]
     for number in roster.all { restart(number) }
     gatherResults = configuration.hasFewServers ? [:] : nil
   }
@@ -80,7 +80,7 @@ struct Checker {
   /// - Parameter isWhole: false if only the hash arrived. With agreement on inputs, the node may use the vector, but
   ///   may have to fetch it first.
   mutating func accepted(_ kind: VectorKind, step: Int, isWhole: Bool = true, from sender: Int, by number: Int) {
-    guard isHonest[number], (0..<configuration.modelSteps).contains(step), isWhole || configuration.agreesOnInputs
+    guard isHonest[number], (0..<configuration.modelSteps).contains(step), isWhole || configuration.takesHashes(of: kind)
     else { return }
     let index = roster.id(sender).index
     nodes[number].arrived[slot(kind, step)].insert(index)
@@ -96,10 +96,7 @@ struct Checker {
     now = time
     switch action {
     case .send(.vector(let kind, let step, let vector), _):
-      // Servers exchange exact models, workers receive rounded ones.
-      let isRounded = kind == .model && configuration.training.precision != .float32
-      let common = isRounded ? TraceDigest.of(configuration.encoding.rounded(vector)) : fingerprint ?? 0
-      checkSent(kind, step, vector, common, by: number)
+      checkSent(kind, step, vector, fingerprint ?? 0, by: number)
     case .computeGradient(let step, draw: 0, _, _, let parameters):
       nodes[number].isComputing = true
       if configuration.isSynchronous { nodes[number].gradientsAt.append(parameters) }
@@ -395,7 +392,7 @@ extension Checker {
     advance(number, to: step)
     includeModel(parameters, at: step)
     if configuration.isSynchronous {
-      fingerprints[step, default: []].insert(TraceDigest.of(configuration.encoding.rounded(parameters)))
+      fingerprints[step, default: []].insert(TraceDigest.of(parameters))
     }
     setWaits(of: number, step: step)
     if step > maxStep {
@@ -415,13 +412,8 @@ extension Checker {
     nodes[number].advancedAt = now
   }
 
-  /// Extends the honest servers' range by `model` and by its rounded form, which workers receive.
   private mutating func includeModel(_ model: Vector, at step: Int) {
-    let forgotten = maxStep - window
-    Self.include(model, in: &models, at: step, after: forgotten)
-    if configuration.training.precision != .float32 {
-      Self.include(configuration.encoding.rounded(model), in: &models, at: step, after: forgotten)
-    }
+    Self.include(model, in: &models, at: step, after: maxStep - window)
   }
 
   private static func include(

@@ -30,7 +30,7 @@ struct DuplicateDetector {
   }
 
   mutating func arrive(_ envelope: Envelope, from sender: Int, to receiver: Int) {
-    guard envelope.message.subject != nil else { return }
+    guard envelope.message.vector != nil else { return }
     let last = links[sender * nodes + receiver]?.arrived ?? 0
     links[sender * nodes + receiver]?.arrived = max(last, envelope.number)
   }

@@ -30,7 +30,7 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     case updates
     /// While Delta holds, no synchronous step misses an honest node.
     case synchrony
-    /// Where servers agree on inputs and votes are in time, honest servers hold the same model, and every prompt honest
+    /// Where servers agree on inputs and votes are in time, honest nodes hold the same model, and every prompt honest
     /// worker is in each step. After restarts and outages, the models become equal again.
     case agreement
     /// In a timely, signed run in which at most f_ps servers are Byzantine, restarted or behind, every honest node that

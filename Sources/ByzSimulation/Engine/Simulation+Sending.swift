@@ -45,7 +45,7 @@ extension Simulation {
     let isRushing = if case .vector = message { informedNodes.contains(sender) } else { false }
     // Vectors of faulty nodes take no time and do not delay others.
     let isSlow = isHonest[sender] && message.vector != nil
-    let bytes = isSlow ? configuration.encoding.payloadBytes(of: message, to: roster.id(receiver).role) : 0
+    let bytes = isSlow ? message.payloadBytes : 0
     let arrival = network.arrival(
       from: sender, to: receiver, at: now, bytes: bytes, hold: hold(from: sender, to: receiver),
       isRushing: isRushing)

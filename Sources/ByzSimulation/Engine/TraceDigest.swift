@@ -21,6 +21,7 @@ struct TraceDigest {
 
   /// Uses four independent chains, which the processor computes in parallel.
   mutating func add(_ vector: Vector) {
+    let vector = vector.decoded
     let whole = vector.count / 8 * 8
     let chains = Self.chains(from: value, through: vector, to: whole)
     for index in whole..<vector.count { add(UInt64(vector[index].bitPattern)) }
@@ -135,6 +136,10 @@ extension TraceDigest {
     case .counts(let counts):
       add(24 << 32)
       add(counts)
+    case .delta(let step, _): add(62 << 32 | step)
+    case .deltaRequest(let step, let base):
+      add(63 << 32 | step)
+      add(base)
     case .ping(let step): add(60 << 32 | step)
     case .pong(let step): add(61 << 32 | step)
     case .left(let step): add(26 << 32 | step)

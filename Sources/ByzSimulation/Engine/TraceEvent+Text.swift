@@ -88,6 +88,8 @@ extension Message {
     case .statements(.incarnation, _): "its incarnation"
     case .statements(.firstStatement, _): "the first statement of the receiver"
     case .counts(let counts): "counts: \(counts.inTime) momentums in time in \(counts.steps) steps"
+    case .delta(let step, _): "delta \(step)"
+    case .deltaRequest(let step, let base): "request for the deltas from model \(base) to model \(step)"
     case .ping(let step): "ping \(step)"
     case .pong(let step): "pong \(step)"
     case .left(let step): "left \(step)"

@@ -89,6 +89,9 @@ extension Topology {
     guard let model, let training else { throw root.field.origin.error("the topology is incomplete") }
     quorum.check(quorums, servers: servers, workers: workers, training: training)
     training.checkCooldown()
+    if kind != .agreed, training.parameters.precision != .float32 {
+      training.section["precision"].report("protocol: \(kind) sends only float32; leave out one of the two fields")
+    }
     faults.restrict(to: quorums)
     if model.workload.isDescribed { faults.check(model.workload.trainedTensors) }
     faults.checkPoisons(for: model.workload, in: training.parameters)

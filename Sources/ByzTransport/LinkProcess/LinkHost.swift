@@ -163,8 +163,14 @@ public final class LinkHost {
   /// Whether the vector that `message` requests has arrived, but the node has not handled it yet. Then the request
   /// is dropped, since `peer` would send the vector again.
   private func hasReply(from peer: NodeID, to message: Message) -> Bool {
-    guard case .request(let kind, let step) = message else { return false }
-    let slot = Slot.message(of: peer, kind.slot(ofStep: step, retaining: codec.retainedSteps))
+    let reply: Message.Slot
+    switch message {
+    case .request(let kind, let step): reply = kind.slot(ofStep: step, retaining: codec.retainedSteps)
+    // A server without the deltas sends the model.
+    case .deltaRequest(let step, _): reply = VectorKind.model.slot(ofStep: step, retaining: codec.retainedSteps)
+    default: return false
+    }
+    let slot = Slot.message(of: peer, reply)
     return outbox.contains(slot) || delivered.contains(slot)
   }
 

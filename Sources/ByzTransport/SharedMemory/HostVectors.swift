@@ -18,10 +18,13 @@ struct HostVectors {
   }
 
   /// What tells a node of this host where to copy the vector from; nil if it must go over the socket.
-  mutating func reference(toVectorOf message: Message, byteCount: Int, in slot: Message.Slot) -> [UInt8]? {
+  mutating func reference(toVectorOf message: Message, in slot: Message.Slot) -> [UInt8]? {
     guard case .vector(_, let step, let vector) = message, let index = SlotLayout.index(of: slot) else { return nil }
-    guard VectorStore.takes(byteCount) else { return writer?.reference(to: vector, of: step, in: index)?.bytes }
-    return vector.file.flatMap { files.reference(to: $0, of: step, in: index)?.bytes }
+    if VectorStore.takes(vector.storedBytes.count) {
+      return vector.file.flatMap { files.reference(to: $0, of: step, in: index)?.bytes }
+    }
+    // Slots have the size of floats.
+    return vector.quantization == nil ? writer?.reference(to: vector, of: step, in: index)?.bytes : nil
   }
 
   /// Lets vectors of any steps replace those that were sent.

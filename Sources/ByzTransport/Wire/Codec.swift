@@ -28,7 +28,7 @@ public struct Codec: Sendable {
   public var maxFrameBytes: Int {
     max(
       WireFormat.maxFrameBytes(dimension: configuration.dimension), areVectorsSigned ? maxStatementsBytes : 0,
-      configuration.maxAgreementMessageBytes)
+      configuration.maxAgreementMessageBytes, usesPieces ? 0 : configuration.momentumBytes)
   }
 
   private var maxStatementsBytes: Int { SignedStatement.length * configuration.maxStatements }
@@ -41,20 +41,14 @@ public struct Codec: Sendable {
     let proofs = quorums.servers.byzantine + quorums.workers.byzantine
     let agreeing = configuration.agreesOnInputs ? quorums.servers.byzantine + 5 : 0
     let witnessing = configuration.hasFewServers ? quorums.servers.count : 0
-    return 2 * retainedSteps + agreeing + witnessing + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
+    return 2 * retainedSteps + configuration.maxDeltasInReply + agreeing + witnessing + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
   }
 
   /// Whether vectors travel in `Pieces`.
   var usesPieces: Bool { Pieces.areUsed(for: dimension) }
 
   /// The possible sizes of a vector on a link, in bytes.
-  var vectorByteCounts: [Int] { [4 * dimension] + [halvedByteCount].compactMap(\.self) }
-
-  private var halvedByteCount: Int? {
-    let encoding = configuration.encoding
-    return encoding.precision == .bfloat16 && dimension > encoding.statistics
-      ? encoding.halvedByteCount(elements: dimension) : nil
-  }
+  var vectorByteCounts: [Int] { [4 * dimension, configuration.momentumBytes] }
 
   /// How long a busy host may take to copy, write or hash a vector: at 10 MB/s.
   var handlingTime: Duration { .seconds(4 * Double(dimension) / 10e6) }
@@ -96,6 +90,8 @@ extension Codec {
     case .forwarded(let kind, let step, let vector, let author):
       with(node: author).header(kind.forwardedKind, number: number, step: step, elements: vector.count)
     case .request(let kind, let step): header(kind.requestKind, number: number, step: step)
+    case .delta(let step, let delta): header(.delta, number: number, step: step, elements: delta.count)
+    case .deltaRequest(let step, let base): header(.deltaRequest, number: number, step: step, elements: base)
     case .hash(let kind, let step, _): header(kind == .model ? .modelHash : .gatherModelHash, step: step)
     case .agreement(let message):
       header(message.instance.kind == .momentum ? .momentumAgreement : .gatherAgreement, step: message.instance.step)
@@ -243,10 +239,10 @@ extension Codec {
     return sender(of: fields)
   }
 
-  /// As `claimedSender(ofVectorIn:)`, but also the author of a forwarded vector, and the sender of an input.
+  /// As `claimedSender(ofVectorIn:)`, but also the author of a forwarded vector, and the sender of an input or delta.
   func claimedAuthor(ofVectorIn frame: UnsafeRawBufferPointer) -> NodeID? {
     guard let fields = try? HeaderFields(frame), fields.digest == digest else { return nil }
-    let isOthers = [.forwardedModel, .forwardedCheckpoint, .forwardedGatherModel, .momentumInput, .gatherInput]
+    let isOthers = [.forwardedModel, .forwardedCheckpoint, .forwardedGatherModel, .momentumInput, .gatherInput, .delta]
       .contains(fields.kind)
     return isOthers ? sender(of: fields) : claimedSender(ofVectorIn: frame)
   }
@@ -272,6 +268,15 @@ extension Codec {
     case .momentumRequest: return .request(.momentum, step: try step(of: fields, without: payload))
     case .gatherModelRequest: return .request(.gatherModel, step: try step(of: fields, without: payload))
     case .checkpointRequest: return .request(.checkpoint, step: try step(of: fields, without: payload))
+    case .delta:
+      let step = try step(of: fields)
+      guard let format = configuration.quantization(at: step) else { throw .kind(fields.kind.rawValue) }
+      guard fields.elements == dimension else { throw .dimension(fields.elements) }
+      return .delta(step: step, try vector(in: payload, as: format, owner))
+    case .deltaRequest:
+      guard fields.elements < fields.step else { throw .step(fields.elements) }
+      if let payload { throw .payloadLength(payload.count) }
+      return .deltaRequest(step: try step(of: fields), base: Int(fields.elements))
     case .modelHash, .gatherModelHash:
       let hash = Statement.Hash(try digest(in: payload, of: fields, at: try step(of: fields)))
       return .hash(fields.kind == .modelHash ? .model : .gatherModel, step: Int(fields.step), hash)
@@ -286,7 +291,8 @@ extension Codec {
       let instance = try instance(of: fields, isOfStep: fields.kind == .momentumInput)
       let author = NodeID(instance.kind.sender, Int(UInt32(clamping: fields.elements)))
       guard configuration.quorums.contains(author) else { throw .sender }
-      return .input(instance, try vector(in: payload, owner), of: author)
+      let format = configuration.quantization(of: instance.kind, at: instance.step)
+      return .input(instance, try vector(in: payload, as: format, owner), of: author)
     case .resumption:
       try requireNothing(in: fields, nil)
       guard let payload, let vote = ResumeVote(payload, steps: configuration.training.steps) else {
@@ -379,22 +385,19 @@ extension Codec {
   ) throws(WireError) -> Message {
     let step = try step(of: fields)
     guard fields.elements == UInt64(configuration.dimension) else { throw .dimension(fields.elements) }
-    return .vector(kind, step: step, try vector(in: payload, owner))
+    return .vector(kind, step: step, try vector(in: payload, as: configuration.quantization(of: kind, at: step), owner))
   }
 
-  private func vector(in payload: UnsafeRawBufferPointer?, _ owner: AnyObject) throws(WireError) -> Vector {
+  private func vector(
+    in payload: UnsafeRawBufferPointer?, as format: Quantization?, _ owner: AnyObject
+  ) throws(WireError) -> Vector {
     let count = configuration.dimension
-    guard let payload else { throw .payloadLength(0) }
-    if payload.count == halvedByteCount {
-      let exact = configuration.statistics
-      let stored = (owner as? VectorFile).map { Vector(halfIn: $0, keeping: exact) }
-      return stored ?? Vector(half: payload, keeping: exact)
+    guard let payload, payload.count == format?.byteCount(elements: count) ?? 4 * count else {
+      throw .payloadLength(payload?.count ?? 0)
     }
-    guard payload.count == 4 * count else { throw .payloadLength(payload.count) }
-    // A vector borrows an aligned payload, as large frames have. Others are copied.
-    if let base = payload.baseAddress, Int(bitPattern: base) % MemoryLayout<Float>.alignment == 0 {
-      let elements = base.assumingMemoryBound(to: Float.self)
-      return Vector(borrowing: elements, count: count, owner: owner)
+    // Floats borrow an aligned payload, as large frames have. Others are copied.
+    if let base = payload.baseAddress, format != nil || Int(bitPattern: base) % MemoryLayout<Float>.alignment == 0 {
+      return Vector(at: base, count: count, quantization: format, owner: owner)
     }
     return Vector(uninitialized: count) { UnsafeMutableRawBufferPointer($0).copyMemory(from: payload) }
   }

@@ -13,15 +13,12 @@ final class OutgoingMessage {
   /// Whether the message has a deadline, and leaves before all others that wait.
   private(set) var isUrgent = false
 
-  /// - Parameter payloadBytes: the size of the vector on the link; nil for that in which it is stored.
   convenience init(
-    _ message: Message, _ codec: Codec, number: UInt32 = 0, payloadBytes: Int? = nil, signature: [UInt8] = [],
-    _ damages: [Damage] = []
+    _ message: Message, _ codec: Codec, number: UInt32 = 0, signature: [UInt8] = [], _ damages: [Damage] = []
   ) throws {
     var header = codec.header(of: message, number: number) + signature
     for damage in damages { header[damage.byte % header.count] ^= damage.bits }
-    let payload = message.payload(byteCount: payloadBytes, keeping: codec.configuration.statistics)
-    try self.init(header: header, payload: payload, isDivided: codec.usesPieces && message.vector != nil)
+    try self.init(header: header, payload: message.payload, isDivided: codec.usesPieces && message.vector != nil)
     isUrgent = message.traits.isUrgent
   }
 
@@ -79,23 +76,14 @@ extension Message {
   /// The bytes after the header. A vector is not copied.
   var payload: SharedBytes? {
     switch self {
-    case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _): SharedBytes(of: vector)
+    case .vector, .forwarded, .input, .delta: vector.map(SharedBytes.init(of:))
     case .agreement(let message): SharedBytes(message.bytes)
     case .hash(_, _, let hash): SharedBytes(hash.bytes)
     case .resumption(let vote): SharedBytes(vote.bytes)
     case .generation(let vote): SharedBytes(vote.bytes)
     case .statements(_, let statements): SharedBytes(statements.flatMap(\.bytes))
     case .counts(let counts): SharedBytes(counts.bytes)
-    case .request, .ping, .pong, .left, .done: nil
+    case .request, .deltaRequest, .ping, .pong, .left, .done: nil
     }
-  }
-
-  /// As `payload`, with a vector in the precision that takes `byteCount` bytes.
-  ///
-  /// - Parameter exact: how many of the last elements are never rounded.
-  func payload(byteCount: Int?, keeping exact: Int) -> SharedBytes? {
-    guard let vector, let byteCount, byteCount != vector.storedBytes.count else { return payload }
-    guard byteCount < 4 * vector.count else { return SharedBytes(of: vector.decoded) }
-    return SharedBytes(count: byteCount) { vector.writeHalf(to: $0, keeping: exact) }
   }
 }

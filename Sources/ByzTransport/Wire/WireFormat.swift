@@ -7,13 +7,13 @@ import ByzProtocol
 /// The format of messages between nodes.
 ///
 /// A message has a header and, for some kinds, a payload, each in one ZeroMQ frame. So a vector is sent from its own
-/// memory, and used in that of its frame. It is little-endian binary32 or, in half precision, the upper 16 bits of each
-/// element. Large vectors travel in `Pieces`.
+/// memory, and used in that of its frame. It is little-endian binary32, but momentums and deltas have the run's
+/// `Quantization`. Large vectors travel in `Pieces`.
 ///
 /// | offset | bytes | field                                                      |
 /// | -----: | ----: | ---------------------------------------------------------- |
 /// |      0 |     4 | magic: the characters `BYZS`                               |
-/// |      4 |     2 | version, 12                                                |
+/// |      4 |     2 | version, 13                                                |
 /// |      6 |     1 | kind                                                       |
 /// |      7 |     1 | role of the sender: 0 server, 1 worker                     |
 /// |      8 |     4 | index of the sender in its role                            |
@@ -27,7 +27,7 @@ import ByzProtocol
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each, and of
 /// each hash.
 public enum WireFormat {
-  public static let version: UInt16 = 12
+  public static let version: UInt16 = 13
   /// The length of a header, in bytes.
   public static let headerLength = 64
   /// The length of a topology digest, in bytes.
@@ -57,6 +57,9 @@ public enum WireFormat {
     /// A vector that an agreement message has requested. The index of its author replaces the elements.
     case momentumInput = 11
     case gatherInput = 12
+    case delta = 15
+    /// The step of the base replaces the elements.
+    case deltaRequest = 16
     case modelRequest = 17
     case momentumRequest = 18
     case gatherModelRequest = 19
@@ -86,7 +89,7 @@ public enum WireFormat {
       switch self {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint, .forwardedGatherModel:
         true
-      case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
+      case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest, .delta, .deltaRequest: true
       case .momentumAgreement, .gatherAgreement, .momentumInput, .gatherInput, .gatherModelHash, .ping, .pong: false
       case .modelHash, .resumption, .generation, .statements, .counts, .left, .done, .hello, .refusal,
         .credit, .claims:

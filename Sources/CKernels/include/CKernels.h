@@ -8,12 +8,12 @@
 // The inner loops over vectors of floats. `rows` has `count` vectors of `length` elements each, and `result` gets one.
 //
 // Results are the same bits on every processor and with every instruction set: each operation is rounded as written
-// here, sums have a fixed order, and products and sums are never fused.
+// here, sums have a fixed order, and only exact products are fused with sums.
 
 // Instruction sets. Each one extends those before it.
 enum __attribute__((enum_extensibility(closed))) byz_instructions {
   byz_instructions_portable,  // Supported by every processor of the architecture.
-  byz_instructions_avx2,      // Only for x86-64, like the next.
+  byz_instructions_avx2,      // With FMA. Only for x86-64, like the next.
   byz_instructions_avx512,    // AVX-512F and VL.
 };
 
@@ -24,15 +24,18 @@ enum byz_instructions byz_best_instructions(void);
 // How many coordinates of each vector are in the cache at a time when distances are computed.
 enum { byz_distance_block = 128 };
 
-// Sets `squares`, `count` rows of `count` doubles, to the squared Euclidean distances between the vectors. `scratch`
-// has space for `count` blocks of doubles, aligned to 64 bytes. Only the distances from the first `wanted` rows are
-// needed: those between two other rows may be 0.
+// What is summed over the coordinates of two vectors.
+enum __attribute__((enum_extensibility(closed))) byz_pair_term { byz_pair_term_product, byz_pair_term_square };
+
+// Sets `sums`, `count` rows of `count` doubles, to the inner products of the vectors, or to their squared Euclidean
+// distances. `scratch` has space for `count` blocks of doubles, aligned to 64 bytes. Only the diagonal and the sums with
+// the first `wanted` rows are needed: the others may be 0.
 //
-// Differences, squares and sums are doubles. In each block, coordinate i is added to sum i modulo 8 of eight sums. Then
-// ((0 + 4) + (2 + 6)) + ((1 + 5) + (3 + 7)) is added to the distance.
-void byz_squared_distances(
-  enum byz_instructions instructions, const float *const *rows, size_t count, size_t wanted, size_t length,
-  double *scratch, double *squares);
+// All operations are on doubles. In each block, coordinate i is added to sum i modulo 8 of eight sums. Then
+// ((0 + 4) + (2 + 6)) + ((1 + 5) + (3 + 7)) is added to the result.
+void byz_pair_sums(
+  enum byz_instructions instructions, enum byz_pair_term term, const float *const *rows, size_t count, size_t wanted,
+  size_t length, double *scratch, double *sums);
 
 // The mean of `count` >= 1 vectors in each coordinate, and their standard deviation with the divisor count - 1, or 0
 // for one vector. `deviations` may be NULL. All operations are floats, and sums are in the order of the rows. The mean
@@ -68,16 +71,34 @@ void byz_scale(
 // Whether no element is a NaN or an infinity.
 bool byz_is_finite(enum byz_instructions instructions, const float *elements, size_t length);
 
-// Rounds to the nearest floats whose lower 16 bits are 0, ties to even. Finite elements stay finite, others stay
-// infinite or NaN.
-void byz_round_to_half(enum byz_instructions instructions, const float *elements, size_t length, float *result);
+// Quantized elements are in blocks of 128. A block has a scale in bfloat16, and then a signed integer of 8 or 4 `bits`
+// for each element. With 4 bits, byte i has integer i in its lower half, and integer i + 64 in its upper half.
+enum { byz_quantized_block = 128 };
+// The bits of 2^-100 and of 2^100. Between these scales, no element is subnormal or infinite.
+enum { byz_min_scale = (127 - 100) << 7, byz_max_scale = (127 + 100) << 7 };
 
-// The upper 16 bits of the results of byz_round_to_half.
-void byz_write_half(
-  enum byz_instructions instructions, const float *elements, size_t length, unsigned short *result);
+static inline size_t byz_block_bytes(int bits) { return 2 + byz_quantized_block * (size_t)bits / 8; }
 
-// The floats whose upper 16 bits are at `halves`, at any address, and whose lower 16 bits are 0.
-void byz_read_half(enum byz_instructions instructions, const void *halves, size_t length, float *result);
+// The scale of a block at any address; NaN if it is invalid.
+static inline float byz_block_scale(const void *block) {
+  uint16_t code;
+  __builtin_memcpy(&code, block, sizeof code);
+  union { uint32_t bits; float value; } scale = {.bits = (uint32_t)code << 16};
+  return code >= byz_min_scale && code <= byz_max_scale ? scale.value : __builtin_nanf("");
+}
+
+// Writes the blocks of `length` elements, and pads the last one with zeros. The scale is the largest magnitude divided
+// by 127 or 7, rounded up. Integers are the nearest, ties to even. A block without a valid scale is all zero bytes.
+//
+// With 4 bits, element i is first divided by 128, or by -128 if bit i modulo 64 of SplitMix64(2 step + i / 64) is set.
+// Then comes a Hadamard transform: for the distances 1, 2, ..., 64, each pair (a, b) becomes (a + b, a - b).
+void byz_quantize(
+  enum byz_instructions instructions, int bits, uint64_t step, const float *elements, size_t length, void *blocks);
+
+// Decodes `length` elements from `start` on. That is exact: each is an integer of 11 bits times a scale of 8.
+void byz_dequantize(
+  enum byz_instructions instructions, int bits, uint64_t step, const void *blocks, size_t start, size_t length,
+  float *result);
 
 // Up to so many rows are sorted in registers.
 enum { byz_register_rows = 16 };

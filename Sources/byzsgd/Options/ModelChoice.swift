@@ -84,9 +84,6 @@ struct ModelChoice: ParsableArguments {
     let model = try best ? directory.bestModel(of: nodes, in: topology) : directory.lastModel(of: nodes, in: topology)
     warn(model.warnings)
     let isWorker = model.node.role == .worker
-    if isWorker, topology.training.precision == .bfloat16 {
-      note("note: workers get models in bfloat16; for full precision, name a server of your own with --node")
-    }
     let view = site.map { "the view of site \($0.shown()): " } ?? ""
     let source = isWorker ? "the model that \(model.node) got from a quorum of servers" : "the model of \(model.node)"
     let measured = model.ranked.map { ", where it measured \($0.valueText.sanitized) on its validation data" } ?? ""

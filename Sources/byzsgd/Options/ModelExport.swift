@@ -74,12 +74,10 @@ struct ModelExport {
     let certificate = directory.certificate(ofModel: topology.exportedHash(of: model.parameters), in: topology)
     let count = certificate?.signatures.count ?? 0
     if count < topology.quorums.certificateSize {
-      // A server that catches up at the last step gets only the rounded model.
-      let rounded = topology.training.precision == .float32 ? "" : ". A worker's model (--node) may have more"
       note(
         "warning: this directory has signatures of \(count) servers for this model, and a certificate needs "
           + "\(topology.quorums.certificateSize). The others have ended with another model, or their signatures have "
-          + "not arrived here; byzsgd collect merges those of other sites\(rounded)")
+          + "not arrived here; byzsgd collect merges those of other sites")
     }
     return certificate
   }

@@ -10,12 +10,13 @@ extension FuzzTarget {
   /// The first byte of an input has options for the others:
   ///
   /// - bits 0 and 1: the offset of their memory from the alignment of floats, in bytes
-  /// - bit 2: whether the run has half precision
+  /// - bit 2: whether the run is quantized
   /// - bits 3 and 4: how the bytes are divided into frames
   /// - bit 5: whether the protocol is `paper` instead of `agreed`
+  /// - bit 6: whether a quantized run has `int4` instead of `int8`
   static let codec = FuzzTarget(name: "codec", seeds: Run.frames) { input in
     guard let options = input.first else { return }
-    let codec = options & 32 != 0 ? Run.paper : options & 4 == 0 ? Run.single : Run.half
+    let codec = options & 32 != 0 ? Run.paper : options & 4 == 0 ? Run.single : options & 64 == 0 ? Run.int8 : Run.int4
     let memory = FrameMemory(input.dropFirst(), misalignedBy: Int(options & 3))
     let header = UnsafeRawBufferPointer(rebasing: memory.bytes.prefix(WireFormat.headerLength))
     let payload = UnsafeRawBufferPointer(rebasing: memory.bytes.dropFirst(WireFormat.headerLength))
@@ -42,9 +43,9 @@ extension FuzzTarget {
       let written = writer.header(of: message, number: codec.number(in: header))
       try demand(written.elementsEqual(header), "\(message) is encoded as \(written)")
       switch message {
-      case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _):
-        let isHalf = payload.count != 4 * Run.dimension
-        try demand(isHalf ? holdsHalf(payload, vector) : holds(payload, vector), "the payload is not \(vector)")
+      case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _), .delta(_, let vector):
+        try demand(vector.storedBytes.elementsEqual(payload), "the payload is not \(vector)")
+        try demand(vector.isFinite == vector.elements.allSatisfy(\.isFinite), "\(vector) is mistaken for finite or not")
       case .hash(_, _, let digest): try demand(digest.bytes.elementsEqual(payload), "the payload is not \(digest)")
       case .agreement(let message): try demand(message.bytes.elementsEqual(payload), "the payload is not \(message)")
       case .resumption(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
@@ -54,7 +55,7 @@ extension FuzzTarget {
       case .counts(let counts):
         try demand(
           counts.bytes.elementsEqual(payload) && counts.isPossible(in: Run.steps), "the payload is not \(counts)")
-      case .request, .ping, .pong, .left, .done: try demand(frames.count == 1, "\(message) has a payload")
+      case .request, .deltaRequest, .ping, .pong, .left, .done: try demand(frames.count == 1, "\(message) has a payload")
       }
     case .hello(let sender):
       try demand(frames.count == 1, "a hello has a payload")
@@ -84,20 +85,25 @@ private enum Run {
   static let dimension = 6
   static let quorums = Quorums(servers: (5, 1), workers: (7, 2))
   static let single = codec(.float32)
-  static let half = codec(.bfloat16)
+  static let int8 = codec(.int8)
+  static let int4 = codec(.int4)
   static let paper = codec(.float32, in: .paper)
 
-  /// All kinds of messages, in both precisions.
+  /// All kinds of messages, in all precisions.
   static func frames() -> [[UInt8]] {
     let vector = Vector([1, -2, 0.5, 0, 1e30, 3])
     let payload = vector.withUnsafeBufferPointer { Array(UnsafeRawBufferPointer($0)) }
-    let half = payload.indices.filter { $0 % 4 > 1 }.map { payload[$0] }
+    func blocks(bits: Int) -> [UInt8] {
+      withExtendedLifetime(vector.quantized(as: Quantization(bits: bits, step: 3))) { Array($0.storedBytes) }
+    }
     let server = single.with(node: .server(1))
     let worker = single.with(node: .worker(2))
     func frames(_ codec: Codec, _ message: Message) -> [[UInt8]] {
       let header = codec.header(of: message, number: 7)
       switch message {
-      case .vector, .input: return [[8] + header + payload, [12] + header + half]
+      case .vector, .input, .delta:
+        let variants: [(UInt8, [UInt8])] = [(8, payload), (12, blocks(bits: 8)), (76, blocks(bits: 4))]
+        return variants.map { [$0] + header + $1 }
       case .forwarded: return [[8] + header + payload]
       case .hash(_, _, let digest): return [[8] + header + digest.bytes]
       case .agreement(let message): return [[8] + header + message.bytes]
@@ -105,7 +111,7 @@ private enum Run {
       case .generation(let vote): return [[8] + header + vote.bytes]
       case .statements(_, let statements): return [[8] + header + statements.flatMap(\.bytes)]
       case .counts(let counts): return [[8] + header + counts.bytes]
-      case .request, .ping, .pong, .left, .done: return [[0] + header]
+      case .request, .deltaRequest, .ping, .pong, .left, .done: return [[0] + header]
       }
     }
     var counts = MomentumCounts()
@@ -118,11 +124,12 @@ private enum Run {
     let otherRun = Codec(node: .server(1), digest: digest, configuration: configuration(.float32))
     let claims = worker.frames(claiming: [.server(1): .proxyFails], isTest: true)
     let claimed: [[UInt8]] = [[8] + claims.header + claims.payload]
+    let deltas = frames(server, .delta(step: 3, vector)) + frames(worker, .deltaRequest(step: 5, base: 3))
     return VectorKind.allCases.flatMap { kind in
       let (sender, asker) = kind.sender == .worker ? (worker, server) : (server, kind == .model ? worker : server)
       return frames(sender, .vector(kind, step: 3, vector)) + frames(asker, .request(kind, step: 99))
     } + frames(server, .hash(.model, step: 5, Statement.Hash(digest))) + frames(worker, .left(step: 5))
-      + frames(worker, .done) + claimed
+      + frames(worker, .done) + claimed + deltas
       + frames(server, .counts(counts)) + messages.flatMap { frames(server, .agreement($0)) }
       + frames(server, .input(InstanceID(.momentum, step: 3), vector, of: .worker(6)))
       + frames(server, .generation(GenerationVote(GenerationRecord(entered: 1, ready: 2), isComplaining: true)))
@@ -173,19 +180,6 @@ private enum Run {
     settings.memoryCheckEvery = 10
     return ProtocolConfiguration(
       quorums: quorums, training: training, settings: settings, rule: MinimumDiameterAveraging(), dimension: dimension)
-  }
-}
-
-private func holds(_ payload: UnsafeRawBufferPointer, _ vector: Vector) -> Bool {
-  vector.withUnsafeBufferPointer { UnsafeRawBufferPointer($0).elementsEqual(payload) }
-}
-
-private func holdsHalf(_ payload: UnsafeRawBufferPointer, _ vector: Vector) -> Bool {
-  vector.withUnsafeBufferPointer { elements in
-    elements.indices.allSatisfy { index in
-      let half = payload.loadUnaligned(fromByteOffset: 2 * index, as: UInt16.self)
-      return elements[index].bitPattern == UInt32(half) << 16
-    }
   }
 }
 

@@ -1,12 +1,12 @@
 // Implements CKernels.h one element at a time.
 
-static double naive_squared_distance(const float *left, const float *right, size_t length) {
+static double naive_pair_sum(enum byz_pair_term term, const float *left, const float *right, size_t length) {
   double total = 0;
   for (size_t start = 0; start < length; start += byz_distance_block) {
     double sums[8] = {0};
     for (size_t index = start; index < length && index < start + byz_distance_block; index++) {
       double difference = (double)left[index] - (double)right[index];
-      sums[index % 8] += difference * difference;
+      sums[index % 8] += term == byz_pair_term_square ? difference * difference : (double)left[index] * right[index];
     }
     for (int lane = 0; lane < 4; lane++) sums[lane] += sums[lane + 4];
     total += (sums[0] + sums[2]) + (sums[1] + sums[3]);
@@ -76,18 +76,47 @@ static float naive_momentum(struct byz_momentum_update update, size_t index) {
   return momentum;
 }
 
-// The nearest number in half precision, ties to even.
-static float naive_half(float element) {
-  uint32_t bits;
-  memcpy(&bits, &element, sizeof bits);
-  uint32_t ends[2] = {bits & 0xFFFF0000, (bits & 0xFFFF0000) + 0x10000};
-  float below, above;
-  memcpy(&below, &ends[0], sizeof below);
-  memcpy(&above, &ends[1], sizeof above);
-  if (element == below || !isfinite(above)) return below;
-  double down = fabs((double)element - (double)below), up = fabs((double)above - (double)element);
-  if (down == up) return ends[0] & 0x10000 ? above : below;
-  return down < up ? below : above;
+static int naive_sign(uint64_t step, int index) {
+  uint64_t number = 2 * step + (uint64_t)index / 64 + 0x9E3779B97F4A7C15;
+  number = (number ^ (number >> 30)) * 0xBF58476D1CE4E5B9;
+  number = (number ^ (number >> 27)) * 0x94D049BB133111EB;
+  return (number ^ (number >> 31)) >> index % 64 & 1 ? -1 : 1;
+}
+
+// Writes the block of the first 128 of `length` elements into zeros.
+static void naive_quantize(int bits, uint64_t step, const float *elements, size_t length, unsigned char *block) {
+  float values[128], largest = 0;
+  for (int index = 0; index < 128; index++) {
+    values[index] = (size_t)index < length ? elements[index] : 0;
+    if (bits == 4) values[index] /= (float)(128 * naive_sign(step, index));
+  }
+  for (int distance = 1; bits == 4 && distance < 128; distance *= 2) {
+    for (int index = 0; index < 128; index++) {
+      if (index & distance) continue;
+      float low = values[index], high = values[index + distance];
+      values[index] = low + high;
+      values[index + distance] = low - high;
+    }
+  }
+  for (int index = 0; index < 128; index++) largest = fmaxf(largest, fabsf(values[index]));
+  uint16_t code = byz_min_scale;
+  while (byz_block_scale(&code) < largest / (bits == 4 ? 7 : 127)) code++;
+  if (code > byz_max_scale) return;
+  memcpy(block, &code, sizeof code);
+  for (int index = 0; index < 128; index++) {
+    int integer = (int)rintf(values[index] / byz_block_scale(&code));
+    block[2 + index % (16 * bits)] |= (unsigned char)(bits == 4 ? (integer & 15) << index / 64 * 4 : integer);
+  }
+}
+
+static float naive_dequantize(int bits, uint64_t step, const unsigned char *block, int index) {
+  if (bits == 8) return (float)(signed char)block[2 + index] * byz_block_scale(block);
+  int sum = 0;
+  for (int other = 0; other < 128; other++) {
+    int nibble = block[2 + other % 64] >> other / 64 * 4 & 15;
+    sum += (nibble < 8 ? nibble : nibble - 16) * (__builtin_parity((unsigned)(index & other)) ? -1 : 1);
+  }
+  return (float)(sum * naive_sign(step, index)) * byz_block_scale(block);
 }
 
 // Sorts one coordinate of all rows, -0 before +0.

@@ -63,13 +63,13 @@ static void check(const char *kernel, enum byz_instructions set, const void *exp
 static void check_distances(void) {
   double *scratch = aligned_alloc(64, count * byz_distance_block * sizeof(double));
   double expected[max_rows * max_rows], weights[max_rows];
-  for (size_t row = 0; row < count; row++) {
-    for (size_t other = 0; other < count; other++) {
-      expected[count * row + other] = naive_squared_distance(rows[row], rows[other], length);
+  for (enum byz_pair_term term = byz_pair_term_product; term <= byz_pair_term_square; term++) {
+    for (size_t pair = 0; pair < count * count; pair++) {
+      expected[pair] = naive_pair_sum(term, rows[pair / count], rows[pair % count], length);
     }
+    CHECK("pair_sums", count * count * sizeof(double), expected,
+          byz_pair_sums(set, term, rows, count, count, length, scratch, result));
   }
-  CHECK("squared_distances", count * count * sizeof(double), expected,
-        byz_squared_distances(set, rows, count, count, length, scratch, result));
   free(scratch);
 
   for (size_t row = 0; row < count; row++) weights[row] = (double)draw(kind_plain) / 3;
@@ -197,20 +197,24 @@ static void check_elementwise(float *expected) {
   }
 }
 
-static void check_halves(float *expected) {
-  unsigned short *halves = malloc(length * sizeof(short));
-  for (size_t index = 0; index < length; index++) {
-    expected[index] = naive_half(rows[0][index]);
-    memcpy(halves + index, (const char *)(expected + index) + 2, sizeof(short));
-  }
-  CHECK("round_to_half", length * sizeof(float), expected, byz_round_to_half(set, rows[0], length, result));
-  CHECK("write_half", length * sizeof(short), halves, byz_write_half(set, rows[0], length, result));
+static void check_quantization(int bits, float *expected) {
+  size_t block_size = byz_block_bytes(bits), size = (length + 127) / 128 * block_size;
   // At an odd address.
-  char *odd = malloc(length * sizeof(short) + 1);
-  memcpy(odd + 1, halves, length * sizeof(short));
-  CHECK("read_half", length * sizeof(float), expected, byz_read_half(set, odd + 1, length, result));
-  free(odd);
-  free(halves);
+  unsigned char *memory = calloc(size + 1, 1), *blocks = memory + 1;
+  for (size_t start = 0; start < length; start += 128) {
+    naive_quantize(bits, length, rows[0] + start, length - start, blocks + start / 128 * block_size);
+  }
+  CHECK("quantize", size, blocks, byz_quantize(set, bits, length, rows[0], length, result));
+  // Only an attacker sends the lowest integer.
+  if (size > 0) blocks[2] = 0x80;
+  for (size_t index = 0; index < length; index++) {
+    expected[index] = naive_dequantize(bits, length, blocks + index / 128 * block_size, (int)(index % 128));
+  }
+  for (size_t start = 0; start <= length; start += 67) {
+    CHECK("dequantize", (length - start) * sizeof(float), expected + start,
+          byz_dequantize(set, bits, length, blocks, start, length - start, result));
+  }
+  free(memory);
 }
 
 // NaNs and infinities at each index.
@@ -223,13 +227,14 @@ static void check_finite(float *elements) {
   for (size_t index = 0; index < length; index++) {
     memcpy(elements + index, &bad[index % 5], sizeof(float));
     CHECK("is_finite", sizeof expected, &expected, *(bool *)result = byz_is_finite(set, elements, length));
-    // Rounding to half precision does not make them finite.
-    CHECK("is_finite after round_to_half", sizeof expected, &expected, {
-      float *rounded = malloc(length * sizeof(float));
-      byz_round_to_half(set, elements, length, rounded);
-      *(bool *)result = byz_is_finite(set, rounded, length);
-      free(rounded);
-    });
+    for (int bits = 4; bits <= 8; bits += 4) {
+      CHECK("is_finite after quantize", sizeof expected, &expected, {
+        char *blocks = malloc((length + 127) / 128 * byz_block_bytes(bits));
+        byz_quantize(set, bits, 0, elements, length, blocks);
+        *(bool *)result = isfinite(byz_block_scale(blocks + index / 128 * byz_block_bytes(bits)));
+        free(blocks);
+      });
+    }
     elements[index] = rows[0][index];
   }
 }
@@ -248,7 +253,8 @@ static void check_case(void) {
   check_sorted(expected);
   if (count == 3) {
     check_elementwise(expected);
-    check_halves(expected);
+    check_quantization(8, expected);
+    check_quantization(4, expected);
     check_finite(expected);
   }
   for (size_t row = 0; row < max_rows; row++) free(memory[row]);

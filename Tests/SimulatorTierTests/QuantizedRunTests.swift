@@ -1,0 +1,53 @@
+import ByzProtocol
+import ByzTopology
+import Testing
+
+@testable import ByzSimulation
+@testable import ByzSwarm
+
+/// The bytes of runs with `int8` and `int4`. The invariants check that workers have the servers' bits.
+@Suite struct QuantizedRunTests {
+  private static let steps = 50
+
+  /// What honest nodes send in an average step between the first and the last model, in models.
+  private func traffic(_ precision: Precision, _ fields: String..., faults: [String] = []) throws -> Double {
+    let text = """
+      model: {analytic: quadratic, dimension: 1280, noise: 1}
+      training: {steps: \(Self.steps), gather_every: 5, precision: \(precision)}
+      servers: {count: 5, byzantine: 1}
+      workers: {count: 7, byzantine: 2}
+      simulation: {gradient_ms: 1000}
+      """
+    let topology = try Topology(yaml: text, file: "run.yaml", overriding: fields, faults: faults)
+    var bytes = 0
+    let result = Swarm.run(topology) { event in
+      guard case .sent(let message, let receivers) = event.what, message.vector != nil,
+        topology.faults[event.node] == nil, 2..<Self.steps - 1 ~= message.step ?? 0
+      else { return }
+      bytes += receivers.count * message.payloadBytes
+    }
+    #expect(result.violations == [])
+    return Double(bytes) / Double(topology.vectorBytes * (Self.steps - 3))
+  }
+
+  @Test func aStepHas49QuantizedVectors() throws {
+    #expect(try traffic(.int8) == 49 * 130 / 512)
+    #expect(try traffic(.int4) == 49 * 66 / 512)
+  }
+
+  @Test(arguments: [1, 3]) func serversThatDoNotVoteSendDeltas(count: Int) throws {
+    #expect(try traffic(.int8, "servers={count: \(count), byzantine: 0}") == Double(14 * count) * 130 / 512)
+  }
+
+  @Test(arguments: [Precision.int8, .int4], ["false-deltas", "greedy:times=2", "reversed"])
+  func attackersCannotDoubleTheBytes(precision: Precision, server: String) throws {
+    let attacked = try traffic(precision, faults: ["server-4=\(server)", "worker-5-6=greedy:times=2"])
+    #expect(attacked < 1.5 * 49 / Double(precision.vectorsPerModel))
+  }
+
+  /// Its rule has lost its memory, so its models differ for a while. Workers need them, since another server is silent.
+  @Test func aRestartedServerSendsDeltas() throws {
+    let restart = "simulation.restarts=[{node: server-0, at_ms: 10000, down_ms: 100}]"
+    #expect(try traffic(.int4, restart, faults: ["server-4=silent"]) < 12)
+  }
+}
