@@ -6,11 +6,13 @@ extension PythonModel {
   /// Saves the model `parameters` in the directory `path`, in the format of the model's library. A sandbox lets the
   /// program write the directory above it.
   ///
+  /// - Parameter local: as for `writeAdditions`.
   /// - Throws: an error in the program, or the reason why it cannot save the model.
-  public func save(_ parameters: Vector, seed: UInt64, to path: String) throws {
-    program.place(output: Confinement.current?.sandbox == nil ? nil : parentDirectory(of: path), state: nil)
+  public func save(_ parameters: Vector, seed: UInt64, local: (state: String, step: Int)?, to path: String) throws {
+    program.place(output: Confinement.current?.sandbox == nil ? nil : parentDirectory(of: path), state: local?.state)
     defer { release() }
-    try order(PythonRequest(task: .save, path: path), seed: seed, at: parameters)
+    let request = PythonRequest(task: .save, step: local?.step, state: local?.state, path: path)
+    try order(request, seed: seed, at: parameters)
   }
 
   /// Writes a safetensors file with what a module needs beside `parameters`: its frozen tensors, and tied ones under

@@ -32,9 +32,7 @@ struct ModelExport {
     defer { try? FileManager.default.removeItem(atPath: scratch) }
     if let additions {
       try FileManager.default.createDirectory(atPath: scratch, withIntermediateDirectories: false)
-      let local = try localWorker.map {
-        (state: try directory.makeProgramState(of: $0, isKept: true), step: model.step)
-      }
+      let local = try localState()
       try startProgram().writeAdditions(for: model.parameters, seed: topology.seed, local: local, to: additions)
     }
     let certificate = certificate()
@@ -47,17 +45,18 @@ struct ModelExport {
 
   /// Lets the model's library write a directory, and returns the lines that describe it.
   func write(toDirectory path: String) throws -> String {
+    let local = try localState()
     let running = try startProgram()
     let target = realPath(RunDirectory.absolute(path))
     if Confinement.current?.sandbox == nil {
-      try running.save(model.parameters, seed: topology.seed, to: target)
+      try running.save(model.parameters, seed: topology.seed, local: local, to: target)
     } else {
       try require(RunDirectory.isUnused(path), "\(path) is not empty; name a new directory")
       // The working directory gets its name back only once it is swept.
       let saved = "\(target).saved-\(getpid())/.export"
       defer { try? FileManager.default.removeItem(atPath: parentDirectory(of: saved)) }
       try FileManager.default.createDirectory(atPath: saved, withIntermediateDirectories: true)
-      try running.save(model.parameters, seed: topology.seed, to: saved)
+      try running.save(model.parameters, seed: topology.seed, local: local, to: saved)
       try require(
         rename(saved, target) == 0, "\(path): the program's files could not be checked, or not be moved there")
     }
@@ -80,6 +79,10 @@ struct ModelExport {
           + "not arrived here; byzsgd collect merges those of other sites")
     }
     return certificate
+  }
+
+  private func localState() throws -> (state: String, step: Int)? {
+    try localWorker.map { (state: try directory.makeProgramState(of: $0, isKept: true), step: model.step) }
   }
 
   private func startProgram() throws -> PythonModel {

@@ -213,6 +213,8 @@ class TestSteps:
     def test_the_last_local_tensors_are_kept_for_an_export(self, tmp_path):
         def program():
             model = nn.Linear(4, 1)
+            model.bias.data.zero_()
+            model.save_pretrained = lambda path: say(path, model.bias.item())
             run = byzsgd.join(model, local="bias")
             for value in 1, 2:
                 model.bias.data.fill_(value)
@@ -223,6 +225,11 @@ class TestSteps:
         with Node(program) as node:
             node.ask(task="add", parameters=0, state=str(tmp_path), step=2, path=str(tmp_path / "added"))
         assert (tmp_path / "added").read_bytes().endswith(np.float32(2).tobytes())
+        for state, bias in (str(tmp_path), 2), (None, 0):
+            with Node(program) as node:
+                node.ask(task="save", parameters=0, state=state, step=2, path="directory")
+                assert said(node, "directory") == [(bias,)]
+                assert ("bias are saved untrained" in node.printed()) == (state is None)
 
     def test_servers_evaluate_and_never_train(self):
         with Node(script()) as node:

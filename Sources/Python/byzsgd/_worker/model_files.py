@@ -24,6 +24,14 @@ def handle_file(network: Network, request: FileRequest) -> None:
             safetensors.write(file, tensors, {})
     elif hasattr(network.module, "save_pretrained"):
         network.load(request.parameters)
+        if request.state:
+            for name, tensor in saved_local(network, request).items():
+                network.local[name].data = tensor.to(network.local[name])
+        elif network.local:
+            warn(
+                f"the local tensors {some(list(network.local))} are saved untrained, as this site starts a run with "
+                "them: --local saves your worker's trained ones"
+            )
         network.module.save_pretrained(request.path)
     else:
         raise ProgramError("its model has no save_pretrained: name a file that ends in .safetensors, not a directory")
@@ -74,6 +82,6 @@ def saved_local(network: Network, request: FileRequest) -> dict[str, torch.Tenso
         warn(f"the local tensors are those of step {step}, and the common ones those of step {request.step}")
     warn(
         f"the local tensors {some(list(network.local))} come from this site's patients or other examples alone, and "
-        "can reveal them: share the file only as you would share these data"
+        "can reveal them: share the export only as you would share these data"
     )
     return {name: state["local"][name] for name in network.local}

@@ -8,9 +8,7 @@ extension ExportCommand {
 
   /// Refuses a name that promises another format. Such a file would mislead its readers, or replace a user's data.
   func checkDestination() throws {
-    try require(
-      !local || writesFile && program != nil,
-      "--local needs a file and the program: byzsgd export RUN NAME.safetensors PROGRAM --local")
+    try require(!local || program != nil, "--local needs the program: byzsgd export RUN FILE PROGRAM --local")
     if writesFile { return }
     try require(program != nil, refusal)
     try require(
