@@ -12,6 +12,13 @@ struct PythonEvaluator: Evaluator {
     let metrics: [String: Double?]
     var warnings: [String]?
     var sample: ValidationSample?
+    /// Tells a loss that is not finite from a missing one. JSON has null for both.
+    var hasLoss: Bool?
+
+    enum CodingKeys: String, CodingKey {
+      case loss, accuracy, metrics, warnings, sample
+      case hasLoss = "has_loss"
+    }
 
     /// The evaluation in this answer.
     ///
@@ -21,6 +28,7 @@ struct PythonEvaluator: Evaluator {
       var evaluation = Evaluation(accuracy: accuracy, loss: loss ?? .nan, metrics: metrics.compactMapValues(\.self))
       evaluation.warnings = warnings ?? []
       evaluation.sample = sample
+      evaluation.hasLoss = hasLoss ?? true
       return evaluation
     }
 

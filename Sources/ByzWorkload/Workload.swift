@@ -356,6 +356,8 @@ public struct Evaluation: Equatable, Sendable {
   public let accuracy: Double?
   /// The mean loss over the examples.
   public let loss: Double
+  /// False if the user's program has reported no loss. `loss` is then NaN.
+  package var hasLoss = true
   /// Further metrics by name: those of the user's program, the recall of each class, and `attack_success`.
   public let metrics: [String: Double]
   /// New warnings from the user's program, for example about an omitted metric.

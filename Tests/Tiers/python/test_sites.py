@@ -87,6 +87,22 @@ def site(tmp_path):
     return Site(tmp_path)
 
 
+SCRIPT = """
+import byzsgd, math, torch
+model = torch.nn.ParameterDict(dict(w=torch.nn.Parameter(torch.ones(2))))
+run = byzsgd.join(model, validate=lambda: ({loss}, 0.5))
+while run.step():
+    pass
+"""
+
+
+@pytest.mark.parametrize("loss, status, text", [("math.nan", 1, "has no finite loss"), ("None", 0, "proposal runs")])
+def test_a_trial_needs_a_finite_loss_only_if_a_script_reports_one(site, loss, status, text):
+    site.write("program/model.py", SCRIPT.format(loss=loss))
+    site.edit("tensors:", "optimizer: own, loop: own, loss: own loop, tensors:")
+    assert text in site.trial(status=status)
+
+
 HOSTILE = """
 import json, socket, subprocess
 home = Path(HOME)

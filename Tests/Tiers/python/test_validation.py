@@ -95,7 +95,7 @@ def test_the_tokens_of_a_text_are_one_example():
 
 def test_predictions_that_do_not_fit_their_targets_are_omitted():
     result = validated(script(lambda output, y: {"loss": 1, "predictions": output, "targets": y}))
-    assert result == {"loss": 1, "accuracy": None, "metrics": {}}
+    assert result == {"loss": 1, "has_loss": True, "accuracy": None, "metrics": {}}
 
 
 def test_a_script_that_trains_alone_replaces_no_file_of_the_joint_run():
@@ -105,6 +105,13 @@ def test_a_script_that_trains_alone_replaces_no_file_of_the_joint_run():
         node.finish(IDENTITY)
         assert "saving to best-worker-0-alone.pt" in node.printed()
         assert "after the loop" not in node.printed()
+
+
+@pytest.mark.parametrize("loss, has_loss", [(np.nan, True), (torch.tensor(np.inf), True), (None, False), ([], False)])
+def test_a_loss_that_is_not_finite_differs_from_a_missing_one(loss, has_loss):
+    measured = validation(loss=loss, predictions=PREDICTIONS, targets=TARGETS)
+    assert measured["loss"] is None
+    assert measured["has_loss"] == has_loss
 
 
 def test_examples_without_a_finite_loss_are_counted():

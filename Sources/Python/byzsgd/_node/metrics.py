@@ -11,14 +11,19 @@ from .._errors import warn
 MAX_METRICS = 64
 
 
-def finite(value: Any, name: str = "loss") -> float | None:
-    """The value as a float; None if it is missing, infinite, NaN or not a number."""
+def as_float(value: Any, name: str) -> float | None:
+    """The value as a float; None if it is missing or not a number."""
     try:
-        number = math.nan if value is None else float(value.detach() if hasattr(value, "detach") else value)
+        return None if value is None else float(value.detach() if hasattr(value, "detach") else value)
     except (TypeError, ValueError, RuntimeError, OverflowError):
         warn(f"omitting the metric {name!r:.70}, which is an object of type {type(value).__name__} and not one number")
         return None
-    return number if math.isfinite(number) else None
+
+
+def finite(value: Any, name: str = "loss") -> float | None:
+    """As `as_float`, but also None if the value is infinite or NaN."""
+    number = as_float(value, name)
+    return number if number is not None and math.isfinite(number) else None
 
 
 def mean_loss(losses: list[float]) -> float | None:
@@ -45,7 +50,8 @@ def measurement(loss: Any, accuracy: Any = None, **metrics: Any) -> dict[str, An
             named[name] = number
         elif isinstance(value, float) or getattr(value, "shape", None) == ():
             warn(f"omitting the metric {name!r} where it is infinite or NaN")
-    return {"loss": finite(loss), "accuracy": share, "metrics": named}
+    has_loss = as_float(loss, "loss") is not None
+    return {"loss": finite(loss), "has_loss": has_loss, "accuracy": share, "metrics": named}
 
 
 def by_name(result: Any) -> dict[str, Any]:

@@ -30,8 +30,8 @@ extension TryCommand {
     var training = TrainingAlone(proposal.with { $0.setSteps(steps) }, workers: workers)
     training.isStrict = true
     let results = try workers.isEmpty ? [:] : training.run()
-    // A script or an app may validate without any loss.
-    if proposal.model.loop.reportsLoss, let worker = workers.first(where: { results[$0]?.loss.isFinite == false }) {
+    for worker in workers {
+      guard let result = results[worker], result.hasLoss, !result.loss.isFinite else { continue }
       throw Failure(description: "\(worker) has no finite loss on its validation data; look for missing values there")
     }
     let lines = workers.map { worker in
