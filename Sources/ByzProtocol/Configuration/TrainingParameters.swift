@@ -229,7 +229,7 @@ extension FieldDeclaration<TrainingParameters> {
       "learning_rate", scope: .shared,
       "A number gives a rate that only warmup and cooldown change. With a mapping, the rate also decays: after "
         + "a worker's t-th batch, it is `initial / (1 + t / decay_steps)`. For a program with its own optimizer, this "
-        + "is the [outer learning rate](../guides/slow-sites.md#an-outer-optimizer), and 1 by default.",
+        + "is the [outer learning rate](../guides/language-models.md#an-outer-optimizer), and 1 by default.",
       schema: .either(
         .number(in: .positive),
         .mapping(["initial": .number(in: .positive), "decay_steps": .number(in: .positive)], required: ["initial"])),
