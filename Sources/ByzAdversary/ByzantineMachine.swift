@@ -62,7 +62,7 @@ struct ByzantineMachine: Machine {
     var rounded: Vector { vector.quantized(as: configuration.quantization(at: step)) }
     return switch message {
     case .vector(.momentum, _, _): .send(.vector(.momentum, step: step, rounded), to: receivers)
-    case .delta: .send(.delta(step: step, rounded), to: receivers)
+    case .increment: .send(.increment(step: step, rounded), to: receivers)
     case .input(let instance, _, let author) where instance.kind == .momentum:
       .send(.input(instance, rounded, of: author), to: receivers)
     default: action

@@ -88,7 +88,9 @@ extension Vector {
   public func part(_ range: Range<Int>) -> Vector {
     precondition(range.lowerBound >= 0 && range.upperBound <= count, "\(range) is not a part of \(count) elements")
     guard range.count < count else { return self }
-    guard var format = quantization else { return Vector(at: base + 4 * range.lowerBound, count: range.count, owner: self) }
+    guard var format = quantization else {
+      return Vector(at: base + 4 * range.lowerBound, count: range.count, owner: self)
+    }
     guard range == 0..<count - format.exactCount else { return decoding(range) }
     format.exactCount = 0
     return Vector(at: base, count: range.count, quantization: format, owner: self)

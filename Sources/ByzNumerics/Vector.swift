@@ -86,7 +86,10 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
 
   public subscript(index: Int) -> Float {
     precondition(index >= 0 && index < count, "index \(index) outside a vector of \(count) elements")
-    return floats[index]
+    if quantization == nil { return base.load(fromByteOffset: 4 * index, as: Float.self) }
+    var element = Float(0)
+    decode(index..<index + 1, to: &element)
+    return element
   }
 
   /// A copy, for tests and small vectors.
@@ -105,11 +108,8 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   public func withUnsafeBufferPointer<Result>(
     _ body: (UnsafeBufferPointer<Float>) throws -> Result
   ) rethrows -> Result {
-    try withExtendedLifetime(self) { try body(UnsafeBufferPointer(start: floats, count: count)) }
-  }
-
-  private var floats: UnsafePointer<Float> {
-    (quantization == nil ? base : keptDecoding.base).assumingMemoryBound(to: Float.self)
+    let start = (quantization == nil ? base : keptDecoding.base).assumingMemoryBound(to: Float.self)
+    return try withExtendedLifetime(self) { try body(UnsafeBufferPointer(start: start, count: count)) }
   }
 
   private var keptDecoding: Vector {

@@ -140,10 +140,9 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
     if (memory?.count ?? 0) < size { memory = SlotFile(process.memory.rawValue, count: size) }
     // This is the only vector in the file, so it starts at offset 0.
     let shared = memory?.makeVector { elements in
+      guard let start = elements.baseAddress else { return }
       for (index, vector) in vectors.enumerated() {
-        vector.withUnsafeBufferPointer { vector in
-          _ = UnsafeMutableBufferPointer(rebasing: elements[(index * length)...]).update(fromContentsOf: vector)
-        }
+        vector.decode(0..<min(length, vector.count), to: start + index * length)
       }
     }
     guard let shared else {

@@ -145,8 +145,8 @@ extension Draw {
         let withholding = Specification(name: "withheld-models", parameters: ["share": pick([0, 0.5, 1])])
         let last =
           node.role == .server && happens(0.5) ? [pick([withholding, Specification(name: "early-votes")])] : []
-        let attacksDeltas = topology.training.precision != .float32 && node.role == .server && happens(0.4)
-        let ending = attacksDeltas ? [Specification(name: "false-deltas")] : last
+        let attacksIncrements = topology.training.precision != .float32 && node.role == .server && happens(0.4)
+        let ending = attacksIncrements ? [Specification(name: "false-increments")] : last
         topology.faults[node] = FaultSpecification(claim + (kept.isEmpty ? others : kept) + [attack] + ending)
       }
     }

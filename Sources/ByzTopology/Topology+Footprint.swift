@@ -80,7 +80,7 @@ extension Topology {
   /// The size of a momentum, as a share of a vector in full precision.
   private var travelling: Double { Double(protocolConfiguration.momentumBytes) / Double(max(1, vectorBytes)) }
 
-  /// The size of the quantized momentum or delta that a node makes, in the same unit.
+  /// The size of the quantized momentum or increment that a node makes, in the same unit.
   private var rounded: Double { protocolConfiguration.isQuantized ? travelling : 0 }
 
   private var retained: Double { Double(protocolConfiguration.settings.retainedSteps) }
@@ -101,7 +101,7 @@ extension Topology {
     counts.computed = results + remembered
     // The models of R steps and of their gathers, and one that is being evaluated.
     counts.retained = retained + (retained * gathersPerStep).rounded(.up) + 1
-    counts.retained += rounded * Double(protocolConfiguration.retainedDeltas)
+    counts.retained += rounded * Double(protocolConfiguration.retainedIncrements)
     if protocolConfiguration.hasFewServers { counts.retained += Double(Checkpoint.kept) }
     counts.transientPerStep =
       workers * travelling + results + rounded + remembered + gathersPerStep * (gathered + 1 + remembered)
@@ -121,7 +121,7 @@ extension Topology {
     counts.received = models + (areVectorsSigned ? kept : 0)
     counts.computed = results + 1
     counts.retained = retained * travelling
-    // From deltas, a worker computes one model.
+    // From increments, a worker computes one model.
     let wholeModels = Double(quorums.servers.byzantine + 1) * travelling + (rounded > 0 ? 1 : 0)
     counts.transientPerStep = agreesOnInputs ? wholeModels + results - 1 : models + results
     counts.retainedPerStep = travelling
@@ -171,8 +171,9 @@ extension Topology {
     let extra = InstanceID.extraSteps(dimension: model.dimension)
     let steps = retained + extra + 2 * (2 + extra) * quorums.servers.byzantine
     let inputs = agreeing ? quorums.nodeIDs.count * steps : 0
-    // Deltas wait in a queue and in a chain, which has a base.
-    let deltas = rounded > 0 ? 1 + 2 * rounded * Double(retained + Precision.int4.vectorsPerModel) : 0
-    return Double(vectorBytes) * (Double(peers * (2 + queued + 2 * (2 * retained + 1)) + inputs) + Double(peers) * deltas)
+    // Increments wait in a queue and in a chain, which has a base.
+    let increments = rounded > 0 ? 1 + 2 * rounded * Double(retained + Precision.int4.vectorsPerModel) : 0
+    return Double(vectorBytes)
+      * (Double(peers * (2 + queued + 2 * (2 * retained + 1)) + inputs) + Double(peers) * increments)
   }
 }

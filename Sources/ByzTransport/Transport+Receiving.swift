@@ -136,7 +136,8 @@ extension Transport {
   /// kept for that.
   private func reuseHash(for message: Message) {
     guard case .vector(let kind, _, let model) = message, kind != .momentum, !codec.usesPieces else { return }
-    if let lastModel, lastModel == model { model.remember(lastModel.hash) } else { lastModel = model }
+    if let known = lastModels.first(where: { $0 == model }) { return model.remember(known.hash) }
+    lastModels = lastModels.suffix(codec.configuration.quorums.servers.byzantine) + [model]
   }
 
   private func reject(

@@ -44,8 +44,8 @@ public final class Transport: Links {
   let isTest: Bool
   var reportedRejections: Set<String> = []
   var lastReceived: [NodeID: ContinuousClock.Instant] = [:]
-  /// The last signed model that has arrived, whose hash is known.
-  var lastModel: Vector?
+  /// The last different signed models that have arrived, whose hashes are known.
+  var lastModels: [Vector] = []
 
   static let maxReportedRejections = 32
 

@@ -72,7 +72,10 @@ enum LinksBenchmark {
   static func run(
     _ topology: Topology, runs: Int, hostileConnections: Int, executable: String, showing progress: ProgressBar
   ) throws -> Results {
-    let topology = topology.varied(name: topology.name) { if $0.areVectorsSigned { $0.settings.kind = .paper } }
+    let topology = topology.varied(name: topology.name) {
+      if $0.areVectorsSigned { $0.settings.kind = .paper }
+      $0.training.precision = .float32
+    }
     let rounds = max(1, hostileConnections / HostilePeers.connectionsPerRound)
     var summaries: [Way: [RunSummary]] = [:]
     try progress.repeating(runs, Way.allCases, name: { "\(topology.name), \($0.rawValue)" }) { way in

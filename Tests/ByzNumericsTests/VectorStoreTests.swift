@@ -113,7 +113,7 @@ import Testing
     let store = store(forVectors: 1, spillsVectors: isSmall)
     let file = try #require(store.makeFile(byteCount: Self.size))
     file.bytes.initializeMemory(as: Float.self, repeating: 3)
-    let vector = Vector(borrowing: try #require(file.bytes.baseAddress), count: Self.size / 4, halves: 0, owner: file)
+    let vector = Vector(at: try #require(file.bytes.baseAddress), count: Self.size / 4, owner: file)
     let spilled = store.spilled(vector)
     #expect(spilled == vector)
     #expect(try isOnDisk(spilled.file) == isSmall)

@@ -54,24 +54,24 @@ import Testing
   @Test(arguments: [false, true]) mutating func onlyChangesAreRounded(isHashFirst: Bool) {
     let reply = takeStep()
     let actions = deliver(isHashFirst ? reply.reversed() : reply)
-    #expect(reply.map(\.traits.name) == ["delta", "hash"])
+    #expect(reply.map(\.traits.name) == ["increment", "hash"])
     #expect(server.model == Vector([0.001 - 127, 0.001 - 2, 1.001]))
     #expect(models(in: actions) == [server.model])
     #expect(sent(actions) == [])
   }
 
-  @Test mutating func aFalseDeltaCostsARequestForTheModel() {
+  @Test mutating func aFalseIncrementCostsARequestForTheModel() {
     let hash = takeStep()[1]
-    let actions = deliver([.delta(step: 0, Self.start.quantized(as: configuration.quantization(at: 0))), hash])
+    let actions = deliver([.increment(step: 0, Self.start.quantized(as: configuration.quantization(at: 0))), hash])
     #expect(models(in: actions) == [])
     #expect(sent(actions) == [.request(.model, step: 1)])
   }
 
   @Test mutating func aLateWorkerGetsWhatIsSmaller() {
     run(until: 5)
-    let near = ask(.deltaRequest(step: 5, base: 2))
-    let far = ask(.deltaRequest(step: 5, base: 1))
-    #expect(near == ["delta", "delta", "delta", "hash"])
+    let near = ask(.incrementRequest(step: 5, base: 2))
+    let far = ask(.incrementRequest(step: 5, base: 1))
+    #expect(near == ["increment", "increment", "increment", "hash"])
     #expect(far == ["model"])
   }
 
@@ -84,6 +84,14 @@ import Testing
     let late = ask(.request(.model, step: 6), after: 2)
     #expect(next == ["hash"])
     #expect(late == ["model"])
+  }
+
+  @Test mutating func aPeerThatHasOverdrawnWaitsLonger() {
+    run(until: 5)
+    for wanted in 3...5 { _ = ask(.request(.model, step: wanted), after: 2) }
+    run(until: 6)
+    let replies = [3, 4].flatMap { ask(.request(.model, step: 6), after: $0) }
+    #expect(replies == ["hash", "model"])
   }
 
   @Test mutating func rationsAreRenewed() {

@@ -20,6 +20,17 @@ import Testing
     #expect(answered(stride(from: 0, through: 5000, by: 250)) == [0, 250, 500, 1000, 2000, 3000, 4000, 5000])
   }
 
+  /// Otherwise a server that ignores a restarted one could keep it from catching up.
+  @Test func aRationHoldsOneForwardedQuorum() {
+    var replies = ReplyThrottle(ProtocolSettings(), dimension: 1, precision: .int4)
+    replies.lateness = 0
+    let counts = [7, 8].map { step in
+      let quorum = (0..<5).map { Message.forwarded(.model, step: step, Vector([1]), of: .server($0)) }
+      return replies.send(quorum, to: .server(6), at: .zero).count
+    }
+    #expect(counts == [5, 0])
+  }
+
   @Test mutating func eachVectorAndPeerCountsByItself() {
     #expect(answered([0, 1]) == [0])
     #expect(answered([0, 1], by: .worker(4)) == [0])

@@ -31,7 +31,7 @@ import Testing
     try meet(server, worker)
     let formats = (0..<2).map { precision == .int4 ? Quantization(bits: 4, step: $0) : nil }
     let vectors = formats.map(Self.numbers.quantized)
-    let second: Message = precision == .int4 ? .delta(step: 1, vectors[1]) : .vector(.model, step: 1, vectors[1])
+    let second: Message = precision == .int4 ? .increment(step: 1, vectors[1]) : .vector(.model, step: 1, vectors[1])
     let models = [.vector(.model, step: 0, Self.numbers), second]
     let momentums = (0..<2).map { Message.vector(.momentum, step: $0, vectors[$0]) }
     for model in models { try server.send(model, to: worker.id) }

@@ -99,6 +99,8 @@ import Testing
       return steps.allSatisfy((0..<100).contains) && max(vote.saved.count, vote.ready.count) <= ResumeVote.maxSteps
     case .generation(let vote): return vote.record.entered <= vote.record.ready
     case .counts(let counts): return counts.isPossible(in: 100)
+    case .increment: return false
+    case .incrementRequest(let step, let base): return (0..<step).contains(base) && step < configuration.modelSteps
     case .ping, .pong, .done: return true
     }
   }

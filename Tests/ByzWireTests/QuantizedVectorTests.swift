@@ -11,7 +11,9 @@ struct QuantizedVectorTests {
     [UInt8(scale & 255), UInt8(scale >> 8), 1, 2, 3, 4, 5, 255] + Array(repeating: 0, count: 122)
   }
 
-  private func decode(_ payload: [UInt8], as message: Message = .delta(step: 3, zeros), in precision: Precision = .int8)
+  private func decode(
+    _ payload: [UInt8], as message: Message = .increment(step: 3, zeros), in precision: Precision = .int8
+  )
     throws(WireError) -> Vector?
   {
     var training = configuration.training

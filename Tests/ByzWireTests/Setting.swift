@@ -47,7 +47,8 @@ func decode(_ frames: [[UInt8]], misalignedBy offset: Int = 0) throws(WireError)
 func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) -> [[UInt8]] {
   let header = codec(sender, digest: digest).header(of: message)
   switch message {
-  case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _):
+  case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _),
+    .increment(_, let vector):
     return [header, bytes(of: vector)]
   case .hash(_, _, let digest): return [header, digest.bytes]
   case .agreement(let message): return [header, message.bytes]
@@ -55,7 +56,7 @@ func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) 
   case .generation(let vote): return [header, vote.bytes]
   case .statements(_, let statements): return [header, statements.flatMap(\.bytes)]
   case .counts(let counts): return [header, counts.bytes]
-  case .request, .ping, .pong, .left, .done: return [header]
+  case .request, .incrementRequest, .ping, .pong, .left, .done: return [header]
   }
 }
 

@@ -35,19 +35,19 @@ import Testing
     #expect(try traffic(.int4) == 49 * 66 / 512)
   }
 
-  @Test(arguments: [1, 3]) func serversThatDoNotVoteSendDeltas(count: Int) throws {
+  @Test(arguments: [1, 3]) func serversThatDoNotVoteSendIncrements(count: Int) throws {
     #expect(try traffic(.int8, "servers={count: \(count), byzantine: 0}") == Double(14 * count) * 130 / 512)
   }
 
-  @Test(arguments: [Precision.int8, .int4], ["false-deltas", "greedy:times=2", "reversed"])
-  func attackersCannotDoubleTheBytes(precision: Precision, server: String) throws {
+  @Test(arguments: [Precision.int8, .int4], ["false-increments", "greedy:times=2", "reversed"])
+  func attackersAddLessThanHalf(precision: Precision, server: String) throws {
     let attacked = try traffic(precision, faults: ["server-4=\(server)", "worker-5-6=greedy:times=2"])
     #expect(attacked < 1.5 * 49 / Double(precision.vectorsPerModel))
   }
 
   /// Its rule has lost its memory, so its models differ for a while. Workers need them, since another server is silent.
-  @Test func aRestartedServerSendsDeltas() throws {
-    let restart = "simulation.restarts=[{node: server-0, at_ms: 10000, down_ms: 100}]"
+  @Test func aRestartedServerSendsIncrements() throws {
+    let restart = "simulation.restarts=[{node: server-0, at_ms: 10000, after_ms: 100, disk: true}]"
     #expect(try traffic(.int4, restart, faults: ["server-4=silent"]) < 12)
   }
 }

@@ -23,7 +23,7 @@ extension FaultCatalogue {
       introduction: """
         A node *equivocates* if it sends different vectors to nodes that should all get the same. \
         [Signatures](../concepts/protocol.md#signed-vectors) expose that, so some of these faults attack the signatures.
-        """, faults: equivocations + [FalseDeltas.description]),
+        """, faults: equivocations + [FalseIncrements.description]),
     FaultGroup(
       title: "Attacks on the servers' agreement",
       introduction: """

@@ -133,17 +133,21 @@ struct DirectionSearch: Sendable {
     }
   }
 
-  /// The trained part of a momentum or a delta as it travels.
+  /// The trained part of a momentum or an increment as it travels.
   private func rounded(_ vector: Vector, among others: Others) -> Vector {
     let bits = configuration.training.precision.bits
-    return configuration.isQuantized ? vector.quantized(as: Quantization(bits: bits, step: others.observed.step)) : vector
+    return configuration.isQuantized
+      ? vector.quantized(as: Quantization(bits: bits, step: others.observed.step)) : vector
   }
 
-  /// Changes the attackers' `forgeries` so that their rounding, and that of the servers' delta, goes along `direction`.
+  /// Changes the attackers' `forgeries` so that their rounding, and that of the servers' increment, goes along
+  /// `direction`.
   ///
-  /// Each try moves the vectors by about their rounding error, and computes the delta as servers do. Blocks are rounded
-  /// independently, so each block keeps its own best try.
-  func steeringRounding(of forgeries: [Vector], tries: Int, along direction: Vector, among others: Others, memory: RuleMemory)
+  /// Each try moves the vectors by about their rounding error, and computes the increment as servers do. Blocks are
+  /// rounded independently, so each block keeps its own best try.
+  func steeringRounding(
+    of forgeries: [Vector], tries: Int, along direction: Vector, among others: Others, memory: RuleMemory
+  )
     -> [Vector]
   {
     let step = others.observed.step
@@ -167,7 +171,9 @@ struct DirectionSearch: Sendable {
         let damage = products[block].reduce(0, +)
         guard damage > damages[index] else { continue }
         damages[index] = damage
-        for attacker in best.indices { best[attacker].replaceSubrange(block, with: tried[attacker].part(block).elements) }
+        for attacker in best.indices {
+          best[attacker].replaceSubrange(block, with: tried[attacker].part(block).elements)
+        }
       }
     }
     return best.map { Vector($0) }

@@ -53,8 +53,8 @@ struct Arbitrary: Fault {
           GenerationRecord(entered: vote.record.entered + generator.index(below: 2), ready: vote.record.ready + 1),
           isRestarted: true, isComplaining: true))
     case .statements(let topic, let statements): .statements(topic, falsified(statements))
-    case .delta(let step, let delta): .delta(step: step, distorted(delta))
-    case .request, .deltaRequest, .counts, .ping, .pong, .left, .done: message
+    case .increment(let step, let increment): .increment(step: step, distorted(increment))
+    case .request, .incrementRequest, .counts, .ping, .pong, .left, .done: message
     }
   }
 
@@ -84,8 +84,8 @@ struct Arbitrary: Fault {
     case .forwarded(let kind, let step, let vector, let author):
       return .forwarded(kind, step: max(step + shift, 0), vector, of: author)
     case .request(let kind, let step): return .request(kind, step: max(step + shift, 0))
-    case .delta(let step, let delta): return .delta(step: max(step + shift, 0), delta)
-    case .deltaRequest(let step, let base): return .deltaRequest(step: step, base: max(base + shift, 0))
+    case .increment(let step, let increment): return .increment(step: max(step + shift, 0), increment)
+    case .incrementRequest(let step, let base): return .incrementRequest(step: step, base: max(base + shift, 0))
     case .left(let step): return .left(step: max(step + shift, 0))
     case .hash(let kind, let step, let hash): return .hash(kind, step: max(step + shift, 0), hash)
     case .agreement(let message):

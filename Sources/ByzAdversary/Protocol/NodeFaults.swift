@@ -100,8 +100,8 @@ struct Greedy: Fault {
     let servers = configuration.quorums.serverIDs.filter { $0 != node }
     let kept = max(0, step - configuration.settings.retainedSteps + 1)...step
     guard node.role == .server else {
-      let base = max(0, step - configuration.maxDeltasInReply)
-      let chain = base < step ? [Message.deltaRequest(step: step, base: base)] : []
+      let base = max(0, step - configuration.maxIncrementsInReply)
+      let chain = base < step ? [Message.incrementRequest(step: step, base: base)] : []
       return (kept.map { .request(.model, step: $0) } + chain).map { .send($0, to: servers) }
     }
     // A server that requests a step from another server receives all later steps, too.

@@ -1,7 +1,7 @@
 import ByzFields
 import ByzNumerics
 
-/// The format of momentums and of deltas, the changes of a server's model in one step. Models are never rounded.
+/// The format of momentums and of increments, the changes of a server's model in one step. Models are never rounded.
 public enum Precision: String, CaseIterable, Sendable {
   case float32, int8, int4
 
@@ -19,11 +19,11 @@ public enum Precision: String, CaseIterable, Sendable {
 }
 
 extension ProtocolConfiguration {
-  /// Whether momentums are quantized, and models travel as deltas.
+  /// Whether momentums are quantized, and models travel as increments.
   public var isQuantized: Bool { training.precision != .float32 }
 
-  /// The format of the momentums and the delta of `step`; nil for floats. Statistics stay floats, since rounding would
-  /// undo the small changes of running means and counters.
+  /// The format of the momentums and the increment of `step`; nil for floats. Statistics stay floats, since rounding
+  /// would undo the small changes of running means and counters.
   package func quantization(at step: Int) -> Quantization? {
     isQuantized ? Quantization(bits: training.precision.bits, step: step, exactCount: statistics) : nil
   }
@@ -33,26 +33,26 @@ extension ProtocolConfiguration {
     kind == .momentum ? quantization(at: step) : nil
   }
 
-  /// The size of a momentum or a delta, in bytes.
+  /// The size of a momentum or an increment, in bytes.
   public var momentumBytes: Int { quantization(at: 0)?.byteCount(elements: dimension) ?? 4 * dimension }
 
-  /// The most deltas that are smaller than a model together. A worker that is further behind gets the model.
-  package var maxDeltasInReply: Int { training.precision.vectorsPerModel - 1 }
+  /// The most increments that are smaller than a model together. A worker that is further behind gets the model.
+  package var maxIncrementsInReply: Int { training.precision.vectorsPerModel - 1 }
 
-  /// How many deltas a node keeps of one server: enough for the longest reply for each of the last R steps.
-  package var retainedDeltas: Int { isQuantized ? maxDeltasInReply + settings.retainedSteps - 1 : 0 }
+  /// How many increments a node keeps of one server: enough for the longest reply for each of the last R steps.
+  package var retainedIncrements: Int { isQuantized ? maxIncrementsInReply + settings.retainedSteps - 1 : 0 }
 
   /// The request of a worker that has the model of `step`, and sends no momentum that would ask for the next.
   package func requestForModel(after step: Int) -> Message {
-    isQuantized ? .deltaRequest(step: step + 1, base: step) : .request(.model, step: step + 1)
+    isQuantized ? .incrementRequest(step: step + 1, base: step) : .request(.model, step: step + 1)
   }
 
-  /// The model after `delta`: the sum of the trained parameters, and the statistics of `delta`. Servers and workers
-  /// both call this, and so get the same bits.
-  package func applying(_ delta: Vector, to model: Vector) -> Vector {
+  /// The model after `increment`: the sum of the trained parameters, and the statistics of `increment`. Servers and
+  /// workers both call this, and so get the same bits.
+  package func applying(_ increment: Vector, to model: Vector) -> Vector {
     Vector(uninitialized: dimension) { result in
       guard let target = result.baseAddress else { return }
-      delta.decode(0..<dimension, to: target)
+      increment.decode(0..<dimension, to: target)
       model.withUnsafeBufferPointer { for index in 0..<dimension - statistics { target[index] += $0[index] } }
     }
   }

@@ -116,7 +116,7 @@ public struct ProtocolConfiguration: Sendable {
 
   private func steps(of message: Message) -> Int {
     switch message {
-    case .vector(.model, _, _), .forwarded(.model, _, _, _), .request(.model, _), .deltaRequest: modelSteps
+    case .vector(.model, _, _), .forwarded(.model, _, _, _), .request(.model, _), .incrementRequest: modelSteps
     default: training.steps
     }
   }
@@ -186,8 +186,9 @@ public struct ProtocolConfiguration: Sendable {
     if let step = message.step, !(0..<steps(of: message)).contains(step) { return .outOfRange }
     switch message {
     case .vector(_, _, let vector) where vector.count != dimension: return .wrongDimension
-    case .delta(_, let delta): return !isQuantized ? .unexpected : delta.count == dimension ? nil : .wrongDimension
-    case .deltaRequest(let step, let base):
+    case .increment(_, let increment):
+      return !isQuantized ? .unexpected : increment.count == dimension ? nil : .wrongDimension
+    case .incrementRequest(let step, let base):
       return !isQuantized ? .unexpected : (0..<step).contains(base) ? nil : .outOfRange
     case .agreement(let message):
       return agreementParameters(of: message.instance).map(message.fits) == true ? nil : .unexpected

@@ -35,9 +35,9 @@ public struct InFlight: Sendable {
   /// vector from the receiver.
   public mutating func send(_ message: Message, to receivers: [NodeID]) -> [(receiver: NodeID, number: UInt32)] {
     switch message {
-    case .request, .deltaRequest:
+    case .request, .incrementRequest:
       return receivers.map { ($0, received[$0] ?? 0) }
-    case .vector(_, let step, _), .forwarded(_, let step, _, _), .delta(let step, _):
+    case .vector(_, let step, _), .forwarded(_, let step, _, _), .increment(let step, _):
       let slot = message.slot(retaining: retainedSteps)
       let free = receivers.filter { peer in
         guard isHonest, let previous = sent[peer]?[slot], previous.step == step else { return true }
@@ -54,8 +54,8 @@ public struct InFlight: Sendable {
   /// Records a message that arrived from `peer`.
   public mutating func receive(_ message: Message, number: UInt32, from peer: NodeID) {
     switch message {
-    case .vector, .forwarded, .delta: endOfVector(number: number, from: peer)
-    case .request, .deltaRequest: acknowledged[peer] = number
+    case .vector, .forwarded, .increment: endOfVector(number: number, from: peer)
+    case .request, .incrementRequest: acknowledged[peer] = number
     default: break
     }
   }

@@ -52,7 +52,7 @@ extension Message {
     case newest(String)
     case vector(VectorKind, step: Int)
     case hash(VectorKind, step: Int)
-    case delta(step: Int)
+    case increment(step: Int)
     case forwarded(VectorKind, author: NodeID)
     case agreement(VectorKind, step: Int)
     case input(VectorKind, step: Int, author: NodeID)
@@ -78,9 +78,9 @@ extension Message {
       Traits(
         "hash", from: .servers, to: kind == .model ? .workers : .servers, size: Statement.Hash.length,
         slot: .hash(kind, step: step))
-    case .delta(let step, _): Traits("delta", from: .servers, to: .workers, slot: .delta(step: step))
+    case .increment(let step, _): Traits("increment", from: .servers, to: .workers, slot: .increment(step: step))
 
-    case .deltaRequest: Traits("modelRequest", from: .workers, to: .servers)
+    case .incrementRequest: Traits("modelRequest", from: .workers, to: .servers)
     case .request(.model, _): Traits("modelRequest", from: .all, to: .all)
     case .request(.momentum, _): Traits("momentumRequest", from: .servers, to: .workers)
     case .request(.gatherModel, _): Traits("gatherModelRequest", from: .servers, to: .servers)
@@ -123,7 +123,7 @@ extension Message {
     switch traits.slot {
     case .vector(let kind, let step): kind.slot(ofStep: step, retaining: retainedSteps)
     case .hash(let kind, let step): .hash(kind, step: step % retainedSteps)
-    case .delta(let step): .delta(step: step % (retainedSteps + Precision.int4.vectorsPerModel))
+    case .increment(let step): .increment(step: step % (retainedSteps + Precision.int4.vectorsPerModel))
     case .agreement(let kind, let step): .agreement(kind, step: step % (2 * (retainedSteps + InstanceID.maxExtraSteps)))
     case .input(let kind, let step, let author):
       .input(kind, step: step % (2 + InstanceID.extraSteps(dimension: vector?.count ?? 0)), author: author)

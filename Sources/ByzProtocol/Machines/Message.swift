@@ -55,10 +55,10 @@ public enum Message: Hashable, Sendable {
   /// signs it as it would sign the vector.
   indirect case hash(VectorKind, step: Int, Statement.Hash)
   /// The quantized change from the sender's model of `step` to its next one. It is not signed, since a worker uses the
-  /// result only if that has the hash which the sender has signed (`DeltaChains`).
-  case delta(step: Int, Vector)
+  /// result only if that has the hash which the sender has signed (`IncrementChains`).
+  case increment(step: Int, Vector)
   /// As the request for the model of `step`, from a worker that has that of the earlier step `base`.
-  case deltaRequest(step: Int, base: Int)
+  case incrementRequest(step: Int, base: Int)
   /// What the sender, a server, has said in an agreement on inputs.
   indirect case agreement(AgreementMessage)
   /// A decided vector that the receiver has requested in its agreement message. Only its hash shows that the given node
@@ -85,7 +85,7 @@ public enum Message: Hashable, Sendable {
   package var step: Int? {
     switch self {
     case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .hash(_, let step, _),
-      .delta(let step, _), .deltaRequest(let step, _), .left(let step), .ping(let step), .pong(let step):
+      .increment(let step, _), .incrementRequest(let step, _), .left(let step), .ping(let step), .pong(let step):
       step
     case .agreement(let message): message.instance.step
     case .input(let instance, _, _): instance.step
@@ -96,7 +96,9 @@ public enum Message: Hashable, Sendable {
   /// The vector in the message, if any.
   package var vector: Vector? {
     switch self {
-    case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _), .delta(_, let vector): vector
+    case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _),
+      .increment(_, let vector):
+      vector
     default: nil
     }
   }

@@ -4,8 +4,8 @@
 /// others send its hash or nothing. A worker that lacks a model requests it.
 package enum ModelDelivery: Equatable {
   case model, hash, nothing
-  /// The hash, and the deltas that lead to the model from that of the step `base`, which the worker has.
-  case deltas(base: Int)
+  /// The hash, and the increments that lead to the model from that of the step `base`, which the worker has.
+  case increments(base: Int)
 }
 
 extension ProtocolConfiguration {

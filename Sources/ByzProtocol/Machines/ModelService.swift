@@ -15,18 +15,19 @@ struct ModelService {
   var gatherModels: Retention
   private var waiting: [NodeID: Request] = [:]
   var replies: ReplyThrottle
-  /// The deltas of recent steps. One is missing if the server came to the next model in another way: by a gather that
-  /// moved it, by catching up, or by a restart.
-  private var deltas: Retention
+  /// The increments of recent steps. One is missing if the server came to the next model in another way: by a gather
+  /// that moved it, by catching up, or by a restart.
+  private var increments: Retention
   /// The last update of a quantized run, until the next model is published.
-  var update: (step: Int, delta: Vector, result: Vector)?
+  var update: (step: Int, increment: Vector, result: Vector)?
   private let configuration: ProtocolConfiguration
 
   init(_ configuration: ProtocolConfiguration) {
     models = Retention(steps: configuration.settings.retainedSteps)
     gatherModels = Retention(steps: configuration.settings.retainedSteps)
-    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension, precision: configuration.training.precision)
-    deltas = Retention(steps: configuration.retainedDeltas)
+    replies = ReplyThrottle(
+      configuration.settings, dimension: configuration.dimension, precision: configuration.training.precision)
+    increments = Retention(steps: configuration.retainedIncrements)
     self.configuration = configuration
   }
 
@@ -36,7 +37,7 @@ struct ModelService {
   mutating func retain(_ kept: ClosedRange<Int>, servingCheckpointsOf checkpoints: Set<Int>) {
     models.advance(to: kept.upperBound)
     gatherModels.advance(to: kept.upperBound)
-    deltas.advance(to: kept.upperBound - 1)
+    increments.advance(to: kept.upperBound - 1)
     replies.forget(before: kept.lowerBound, except: checkpoints)
   }
 
@@ -65,7 +66,7 @@ struct ModelService {
   mutating func publish(_ model: Vector, of step: Int, at time: Duration) -> (actions: [Action], receivers: [NodeID]) {
     models.keep(model, of: step)
     if let update = update.take(), update.step == step - 1, update.result == model {
-      deltas.keep(update.delta.spilled, of: update.step)
+      increments.keep(update.increment.spilled, of: update.step)
     } else {
       // Peers need the whole model, and have not caused that.
       replies.renewRations()
@@ -105,13 +106,15 @@ struct ModelService {
     -> [Message]
   {
     let granted = messages(delivery, of: model, step: step).filter { replies.grant($0, to: worker, at: time) }
-    return granted.isEmpty && replies.isRationing ? messages(.hash, of: model, step: step) : granted
+    return granted.isEmpty && replies.lateness != nil ? messages(.hash, of: model, step: step) : granted
   }
 
   private func messages(_ delivery: ModelDelivery, of model: Vector, step: Int) -> [Message] {
     if delivery == .hash { return [.hash(.model, step: step, model.hash)] }
-    if case .deltas(let base) = delivery, step - base <= configuration.maxDeltasInReply, !configuration.sendsWholeModels {
-      let chain = (base..<step).compactMap { step in deltas[step].map { Message.delta(step: step, $0) } }
+    if case .increments(let base) = delivery, step - base <= configuration.maxIncrementsInReply,
+      !configuration.sendsWholeModels
+    {
+      let chain = (base..<step).compactMap { step in increments[step].map { Message.increment(step: step, $0) } }
       if chain.count == step - base { return chain + messages(.hash, of: model, step: step) }
     }
     return [.vector(.model, step: step, model)]

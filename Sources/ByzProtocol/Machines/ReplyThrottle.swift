@@ -5,14 +5,23 @@
 /// 125, 375, 875, 1875, 2875, ... ms. The first pause is at least as long as the vector takes at 1 Gbit/s.
 ///
 /// In a quantized run, one model is as large as the vectors of 4 or 8 steps. So each peer also has a *ration*: the
-/// bytes of two models in every 8 or 16 steps. Models and repeated replies count against it. All nodes renew the
-/// rations at the same steps, since a server that is behind needs models of one step from several of them.
+/// bytes of two models in every 8 or 16 steps. Models and repeated replies count against it. A server that is behind
+/// needs 2 f_ps + 1 models of one step. So all nodes renew the rations at the same steps, and each author of forwarded
+/// models has a further ration of one model.
+///
+/// A run can need a peer that has used up its ration. So a peer may *overdraw* once a step takes twice the usual time.
+/// Its models may themselves make steps late, so that factor doubles after each step in which it does, up to 8 or 16.
 struct ReplyThrottle {
   private struct Request: Hashable {
-    /// Nil for a delta.
+    /// Nil for an increment.
     let kind: VectorKind?
     let step: Int
+    let account: Account
+  }
+
+  private struct Account: Hashable {
     let peer: NodeID
+    /// Nil for this node's own vectors.
     var author: NodeID?
   }
 
@@ -20,11 +29,15 @@ struct ReplyThrottle {
   private let precision: Precision
   /// When each request was last granted, and the pause after that.
   private var granted: [Request: (at: Duration, pause: Duration)] = [:]
-  /// How much of its ration each peer has used in `period`, in quantized vectors.
-  private var used: [NodeID: Int] = [:]
+  /// How much of each ration is used in `period`, in quantized vectors.
+  private var used: [Account: Int] = [:]
   private var period = 0
-  /// False while the node's step is late or its run is over. A peer that the run needs is then never refused.
-  var isRationing = false
+  /// The peers that have overdrawn in this step.
+  private var overdrawn: Set<NodeID> = []
+  /// From which `lateness` on a peer may overdraw, if it has done so before.
+  private var minLateness: [NodeID: Double] = [:]
+  /// The time of the node's step so far, as a multiple of the usual time; nil while nothing is rationed.
+  var lateness: Double?
 
   init(_ settings: ProtocolSettings, dimension: Int, precision: Precision = .float32) {
     minPause = max(.milliseconds(settings.retryMilliseconds) / 2, .nanoseconds(32 * dimension))
@@ -37,17 +50,22 @@ struct ReplyThrottle {
   mutating func grant(_ message: Message, to peer: NodeID, at time: Duration) -> Bool {
     let request: Request
     switch message {
-    case .vector(let kind, let step, _): request = Request(kind: kind, step: step, peer: peer)
-    case .forwarded(let kind, let step, _, let author): request = Request(kind: kind, step: step, peer: peer, author: author)
-    case .delta(let step, _): request = Request(kind: nil, step: step, peer: peer)
+    case .vector(let kind, let step, _): request = Request(kind: kind, step: step, account: Account(peer: peer))
+    case .forwarded(let kind, let step, _, let author):
+      request = Request(kind: kind, step: step, account: Account(peer: peer, author: author))
+    case .increment(let step, _): request = Request(kind: nil, step: step, account: Account(peer: peer))
     default: return true
     }
     let last = granted[request]
     if let last, time < last.at + last.pause { return false }
-    if isRationing, last != nil || request.kind == .model {
-      let total = used[peer, default: 0] + (message.vector?.quantization == nil ? precision.vectorsPerModel : 1)
-      guard total <= ration else { return false }
-      used[peer] = total
+    if let lateness, last != nil || request.kind == .model {
+      let cost = message.vector?.quantization == nil ? precision.vectorsPerModel : 1
+      if used[request.account, default: 0] + cost <= (request.account.author == nil ? ration : ration / 2) {
+        used[request.account, default: 0] += cost
+      } else {
+        guard lateness >= minLateness[peer, default: 2] else { return false }
+        overdrawn.insert(peer)
+      }
     }
     granted[request] = (time, last.map { min($0.pause * 2, minPause * 8) } ?? minPause)
     return true
@@ -59,12 +77,16 @@ struct ReplyThrottle {
 
   mutating func renewRations() { used = [:] }
 
+  /// Called once in each step, with the oldest `step` that the node keeps.
+  ///
   /// - Parameter served: older steps whose checkpoints peers can still request.
   mutating func forget(before step: Int, except served: Set<Int> = []) {
     granted = granted.filter { request, _ in
-      // Deltas lead to a kept model from older ones.
+      // Increments lead to a kept model from older ones.
       request.step >= step - (request.kind == nil ? precision.vectorsPerModel : 0) || served.contains(request.step)
     }
+    for peer in overdrawn { minLateness[peer] = min(2 * minLateness[peer, default: 2], Double(ration)) }
+    overdrawn = []
     if step / ration != period { renewRations() }
     period = step / ration
   }

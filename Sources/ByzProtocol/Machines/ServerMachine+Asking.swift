@@ -30,7 +30,13 @@ extension ServerMachine {
     guard adopted.isEmpty else { return adopted }
     // The other servers may be ahead without showing it: those that answered are not asked again, and those that no
     // longer keep their gather models do not reply.
-    return ask(missing) + requestHistory() + again + limitAgreementIfPassed()
+    return ask(missing) + (postponesHistory ? [] : requestHistory()) + again + limitAgreementIfPassed()
+  }
+
+  /// Whether a dispute can explain that a quantized step is late. Models would then only fill the links for many steps.
+  private var postponesHistory: Bool {
+    configuration.isQuantized && inputs.hasQuorum && !isHonestWorker(past: step)
+      && now - inputs.wait.startedAt < .milliseconds(configuration.maxAgreementDelayMilliseconds)
   }
 
   /// Whether an honest worker is past `step`: f_w + 1 workers are.

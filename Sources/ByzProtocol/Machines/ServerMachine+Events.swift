@@ -5,7 +5,7 @@ extension ServerMachine {
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     if phase.isTraining { inputs.recordWait(of: time - now) }
     now = time
-    service.replies.isRationing = phase.isTraining && inputs.waitPolicy.rationsReplies(at: now)
+    service.replies.lateness = phase.isTraining ? inputs.waitPolicy.latenessForRations(at: now) : nil
     if case .reconnected(let peer) = event { noteReturn(of: peer) }
     if lingering.isOver { return [] }
     switch (phase, event) {
@@ -72,8 +72,8 @@ extension ServerMachine {
       return serve(sender, checkpointOf: step)
     case .request(.model, let step):
       return sender.role == .server ? serve(sender, historyFrom: step) : serve(sender, modelFrom: step)
-    case .deltaRequest(let step, let base):
-      return serve(sender, modelFrom: step, as: .deltas(base: base))
+    case .incrementRequest(let step, let base):
+      return serve(sender, modelFrom: step, as: .increments(base: base))
     case .agreement(let message):
       let replies = inputs.agreement?.receive(message, from: sender, at: now) ?? []
       let models = inputs.agreement?.models(lackedBy: sender, of: message) ?? []
@@ -93,7 +93,7 @@ extension ServerMachine {
     case .pong(let step):
       inputs.agreement?.receivePong(of: step, from: sender, at: now)
       return []
-    case .request(.momentum, _), .counts, .delta, .forwarded, .statements, .generation:
+    case .request(.momentum, _), .counts, .increment, .forwarded, .statements, .generation:
       // `rejection` drops the first three, which only workers get. The wrappers handle the rest.
       return []
     case .resumption(let vote):

@@ -16,7 +16,8 @@ extension ServerMachine {
     // A synchronous worker that is late cannot know whose turn it is.
     let isOutOfTurn = isLate && configuration.isSynchronous
     let delivery = isOutOfTurn ? .model : configuration.delivery(from: id, to: worker, at: next)
-    return deliver(delivery == .model && configuration.isQuantized ? .deltas(base: step) : delivery, of: next, to: worker)
+    return deliver(
+      delivery == .model && configuration.isQuantized ? .increments(base: step) : delivery, of: next, to: worker)
   }
 
   /// Sends `worker` the model of `first` or a newer one, or its hash, as soon as there is one.

@@ -46,15 +46,16 @@ extension ServerMachine {
     return aggregate.vector.decoded
   }
 
-  /// The model plus `factor` times `direction`. In a quantized run, the server adds the rounded delta that workers get.
+  /// The model plus `factor` times `direction`. In a quantized run, the server adds the rounded increment that workers
+  /// get.
   mutating func updatedModel(adding factor: Float, times direction: Vector, after momentums: StepInputs) -> Vector {
     guard let format = configuration.quantization(at: step) else {
       let trained = model.dropLast(configuration.statistics).adding(factor, times: direction)
       return appendingStatistics(of: momentums, to: trained)
     }
-    let delta = appendingStatistics(of: momentums, to: direction.scaled(by: factor)).quantized(as: format)
-    let result = configuration.applying(delta, to: model)
-    service.update = (step, delta, result)
+    let increment = appendingStatistics(of: momentums, to: direction.scaled(by: factor)).quantized(as: format)
+    let result = configuration.applying(increment, to: model)
+    service.update = (step, increment, result)
     return result
   }
 

@@ -41,7 +41,7 @@ public struct WorkerMachine: TrainingMachine {
   /// Collects the servers' models. During a gradient computation it collects for the next step, or for the same one if
   /// a filter may still reject the candidate.
   var models: QuorumCollector
-  private var chains: DeltaChains
+  private var chains: IncrementChains
   var wait: QuorumWait
   var waitPolicy: WaitPolicy
   /// How much the worker computes in each step.
@@ -86,7 +86,7 @@ public struct WorkerMachine: TrainingMachine {
     self.configuration = configuration
     servers = configuration.quorums.serverIDs
     models = QuorumCollector(of: .model, by: servers, wanting: 0, in: configuration)
-    chains = DeltaChains(configuration)
+    chains = IncrementChains(configuration)
     waitPolicy = WaitPolicy(configuration)
     work = configuration.work.reduced(to: workShare)
     wait = waitPolicy.wait(for: .model, step: 0)
@@ -94,7 +94,8 @@ public struct WorkerMachine: TrainingMachine {
     estimator = MomentumEstimator(configuration.training, statistics: configuration.statistics)
     divergence = DivergenceDetector(steps: configuration.training.steps)
     momentums = Retention(steps: configuration.settings.retainedSteps)
-    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension, precision: configuration.training.precision)
+    replies = ReplyThrottle(
+      configuration.settings, dimension: configuration.dimension, precision: configuration.training.precision)
     lingering = Lingering(for: servers)
     departures = Departures(configuration.quorums)
     filters = PullFilters(configuration)
@@ -133,7 +134,7 @@ public struct WorkerMachine: TrainingMachine {
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
-    replies.isRationing = !lingering.hasBegun && waitPolicy.rationsReplies(at: now)
+    replies.lateness = lingering.hasBegun ? nil : waitPolicy.latenessForRations(at: now)
     if case .reconnected(let peer) = event, departures.forget(peer) { lingering.expect(peer) }
     if lingering.isOver { return [] }
     switch (phase, event) {
@@ -190,7 +191,7 @@ public struct WorkerMachine: TrainingMachine {
   private mutating func receive(_ message: Message, from sender: NodeID) -> [Action] {
     switch message {
     case .vector where models.convicted.contains(sender), .hash where models.convicted.contains(sender),
-      .delta where models.convicted.contains(sender):
+      .increment where models.convicted.contains(sender):
       return [.reject(from: sender, .convicted)]
     case .vector(_, let step, let model):
       let model = configuration.agreesOnInputs ? models.inbox.shared(model, of: step) : model
@@ -199,8 +200,8 @@ public struct WorkerMachine: TrainingMachine {
       }
       chains.note(model, of: step, from: sender)
       return proceed()
-    case .delta(let step, let delta):
-      return chains.take(delta, of: step, from: sender).map { [.reject(from: sender, $0)] } ?? proceed()
+    case .increment(let step, let increment):
+      return chains.take(increment, of: step, from: sender).map { [.reject(from: sender, $0)] } ?? proceed()
     case .hash(_, let step, let hash):
       if let rejection = models.inbox.take(hash: hash, step: step, from: sender) {
         return [.reject(from: sender, rejection)]
@@ -216,7 +217,7 @@ public struct WorkerMachine: TrainingMachine {
     case .counts(let received):
       counts[sender] = received
       return reportCounts()
-    case .deltaRequest, .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation:
+    case .incrementRequest, .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation:
       // `rejection` drops what only servers get. The wrappers handle the rest.
       return []
     case .left(let step):
@@ -394,8 +395,8 @@ extension WorkerMachine {
       waitPolicy.beginStep(at: now)
       return collectFromAll(afterPulling: false)
     }
-    guard newest.count - servers.count(where: awaitsDelta) >= quorum else { return [] }
-    // One of these servers had to send its model or delta, so either it is Byzantine or the servers' models differ.
+    guard newest.count - servers.count(where: awaitsIncrement) >= quorum else { return [] }
+    // One of these servers had to send its model or increment, so either it is Byzantine or the servers' models differ.
     let requests = models.requestUnresolved { [chains, step = models.wanted] in chains.request(step, from: $0) }
     guard newest[0] > models.wanted, !wait.hasRequestedEarly else { return requests }
     // Some servers left this step before the worker requested their models, which they still keep.
@@ -403,11 +404,11 @@ extension WorkerMachine {
     return requests + ask(missing.filter { !hasAnswered($0, at: models.wanted) })
   }
 
-  /// Whether it is the turn of `server` to send a delta, and only its hash has arrived.
-  private func awaitsDelta(of server: NodeID) -> Bool {
+  /// Whether it is the turn of `server` to send an increment, and only its hash has arrived.
+  private func awaitsIncrement(of server: NodeID) -> Bool {
     let step = models.wanted
     return configuration.isQuantized && configuration.delivery(from: server, to: id, at: step) == .model
-      && models.inbox.isUnresolved(step, by: server) && !chains.hasDelta(before: step, from: server)
+      && models.inbox.isUnresolved(step, by: server) && !chains.hasIncrement(before: step, from: server)
   }
 
   private var missing: [NodeID] { models.missing(models.wanted) }
@@ -474,7 +475,9 @@ extension WorkerMachine {
   ///
   /// After a non-finite gradient or momentum, the estimator keeps its previous state, and the worker sends its last
   /// momentum again, or zeros before the first. Non-finite statistics are replaced by those of the model.
-  private mutating func momentum(of gradient: Vector, at parameters: Vector, step: Int) -> (vector: Vector, isFinite: Bool) {
+  private mutating func momentum(of gradient: Vector, at parameters: Vector, step: Int) -> (
+    vector: Vector, isFinite: Bool
+  ) {
     let previous = estimator
     let format = configuration.quantization(at: step)
     let momentum = estimator.update(gradient: gradient, at: parameters, share: work.share(of: configuration.work))

@@ -145,15 +145,17 @@ extension Inbox {
     }
   }
 
-  /// Replaces unresolved hashes by the models to which their senders' deltas lead.
-  mutating func resolveHashes(by chains: inout DeltaChains) {
+  /// Replaces unresolved hashes by the models to which their senders' increments lead.
+  mutating func resolveHashes(by chains: inout IncrementChains) {
     for entry in unresolved where rejection(of: entry.step, from: entry.peer) == nil {
       switch chains.follow(entry.peer, to: entry.step, hash: entry.hash) {
       case .model(let model):
         insert(model, step: entry.step, from: entry.peer)
         resolveHashes()
       case .mismatch:
-        for index in unresolved.indices where unresolved[index].peer == entry.peer { unresolved[index].isRequested = false }
+        for index in unresolved.indices where unresolved[index].peer == entry.peer {
+          unresolved[index].isRequested = false
+        }
       case .incomplete: break
       }
     }

@@ -152,9 +152,10 @@ struct WaitPolicy {
     stepTimes.median.map { time - began >= $0 + $0 } ?? true
   }
 
-  /// Whether peers get only their rations (`ReplyThrottle`).
-  func rationsReplies(at time: Duration) -> Bool {
-    configuration.isQuantized && !configuration.sendsWholeModels && !isLate(at: time)
+  /// `ReplyThrottle.lateness`.
+  func latenessForRations(at time: Duration) -> Double? {
+    guard configuration.isQuantized, !configuration.sendsWholeModels else { return nil }
+    return stepTimes.median.map { (time - began) / $0 }
   }
 
   /// How long a node serves others after the last step. On slow links, that is the time of a few steps.

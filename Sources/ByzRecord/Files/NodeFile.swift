@@ -116,7 +116,11 @@ extension NodeFile {
   }
 
   /// The kind of the file `name`, whatever its step or node is.
-  static func kind(of name: String) -> NodeFile? { all.first { $0.name.replacing("*", with: star(in: name)) == name } }
+  static func kind(of name: String) -> NodeFile? {
+    let star = star(in: name)
+    let pattern = "\(name[..<star.startIndex])*\(name[star.endIndex...])"
+    return all.first { $0.name == name || $0.name == pattern }
+  }
 
   /// The part of a file's name that a star stands for.
   private static func star(in name: String) -> Substring { name.drop { $0 != "-" }.dropFirst().prefix { $0 != "." } }

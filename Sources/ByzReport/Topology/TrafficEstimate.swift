@@ -34,7 +34,7 @@ struct TrafficEstimate {
     let pulled = topology.isSynchronous ? 1 + (servers - 1) * gathers + byzantine / servers : servers
     let models = (topology.agreesOnInputs ? byzantine + 1 : pulled) / servers
     let hashes = configuration.isQuantized ? 1 : topology.agreesOnInputs ? 1 - models : 0
-    // A delta is as large as a momentum.
+    // An increment is as large as a momentum.
     let usual = models * momentum + hashes * hash
     add("models to workers", .server, .worker, usual)
     endBytes = (2 * model - usual) * servers * Double(quorums.workers.count)

@@ -80,7 +80,8 @@ struct Checker {
   /// - Parameter isWhole: false if only the hash arrived. With agreement on inputs, the node may use the vector, but
   ///   may have to fetch it first.
   mutating func accepted(_ kind: VectorKind, step: Int, isWhole: Bool = true, from sender: Int, by number: Int) {
-    guard isHonest[number], (0..<configuration.modelSteps).contains(step), isWhole || configuration.takesHashes(of: kind)
+    guard isHonest[number], (0..<configuration.modelSteps).contains(step),
+      isWhole || configuration.takesHashes(of: kind)
     else { return }
     let index = roster.id(sender).index
     nodes[number].arrived[slot(kind, step)].insert(index)

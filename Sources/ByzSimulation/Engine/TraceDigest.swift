@@ -136,8 +136,8 @@ extension TraceDigest {
     case .counts(let counts):
       add(24 << 32)
       add(counts)
-    case .delta(let step, _): add(62 << 32 | step)
-    case .deltaRequest(let step, let base):
+    case .increment(let step, _): add(62 << 32 | step)
+    case .incrementRequest(let step, let base):
       add(63 << 32 | step)
       add(base)
     case .ping(let step): add(60 << 32 | step)

@@ -152,7 +152,8 @@ extension TopologyTemplate {
         aggregation: guarded-mda
       """
     let precision = "\n  # For large models on slow links: a quarter of the bytes.\n  # precision: int8"
-    return (appDirectory == nil ? ofOthers : ofApp) + (Self.kind(tolerating: byzantineServers) == .agreed ? precision : "")
+    return (appDirectory == nil ? ofOthers : ofApp)
+      + (Self.kind(tolerating: byzantineServers) == .agreed ? precision : "")
   }
 
   /// The index of each worker's host. Hosts take turns until they have their number.

@@ -166,8 +166,8 @@ public final class LinkHost {
     let reply: Message.Slot
     switch message {
     case .request(let kind, let step): reply = kind.slot(ofStep: step, retaining: codec.retainedSteps)
-    // A server without the deltas sends the model.
-    case .deltaRequest(let step, _): reply = VectorKind.model.slot(ofStep: step, retaining: codec.retainedSteps)
+    // A server without the increments sends the model.
+    case .incrementRequest(let step, _): reply = VectorKind.model.slot(ofStep: step, retaining: codec.retainedSteps)
     default: return false
     }
     let slot = Slot.message(of: peer, reply)

@@ -41,7 +41,8 @@ public struct Codec: Sendable {
     let proofs = quorums.servers.byzantine + quorums.workers.byzantine
     let agreeing = configuration.agreesOnInputs ? quorums.servers.byzantine + 5 : 0
     let witnessing = configuration.hasFewServers ? quorums.servers.count : 0
-    return 2 * retainedSteps + configuration.maxDeltasInReply + agreeing + witnessing + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
+    return 2 * retainedSteps + configuration.maxIncrementsInReply + agreeing + witnessing
+      + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
   }
 
   /// Whether vectors travel in `Pieces`.
@@ -90,8 +91,8 @@ extension Codec {
     case .forwarded(let kind, let step, let vector, let author):
       with(node: author).header(kind.forwardedKind, number: number, step: step, elements: vector.count)
     case .request(let kind, let step): header(kind.requestKind, number: number, step: step)
-    case .delta(let step, let delta): header(.delta, number: number, step: step, elements: delta.count)
-    case .deltaRequest(let step, let base): header(.deltaRequest, number: number, step: step, elements: base)
+    case .increment(let step, let increment): header(.increment, number: number, step: step, elements: increment.count)
+    case .incrementRequest(let step, let base): header(.incrementRequest, number: number, step: step, elements: base)
     case .hash(let kind, let step, _): header(kind == .model ? .modelHash : .gatherModelHash, step: step)
     case .agreement(let message):
       header(message.instance.kind == .momentum ? .momentumAgreement : .gatherAgreement, step: message.instance.step)
@@ -239,11 +240,14 @@ extension Codec {
     return sender(of: fields)
   }
 
-  /// As `claimedSender(ofVectorIn:)`, but also the author of a forwarded vector, and the sender of an input or delta.
+  /// As `claimedSender(ofVectorIn:)`, but also the author of a forwarded vector, and the sender of an input or
+  /// increment.
   func claimedAuthor(ofVectorIn frame: UnsafeRawBufferPointer) -> NodeID? {
     guard let fields = try? HeaderFields(frame), fields.digest == digest else { return nil }
-    let isOthers = [.forwardedModel, .forwardedCheckpoint, .forwardedGatherModel, .momentumInput, .gatherInput, .delta]
-      .contains(fields.kind)
+    let isOthers = [
+      .forwardedModel, .forwardedCheckpoint, .forwardedGatherModel, .momentumInput, .gatherInput, .increment,
+    ]
+    .contains(fields.kind)
     return isOthers ? sender(of: fields) : claimedSender(ofVectorIn: frame)
   }
 
@@ -268,15 +272,15 @@ extension Codec {
     case .momentumRequest: return .request(.momentum, step: try step(of: fields, without: payload))
     case .gatherModelRequest: return .request(.gatherModel, step: try step(of: fields, without: payload))
     case .checkpointRequest: return .request(.checkpoint, step: try step(of: fields, without: payload))
-    case .delta:
+    case .increment:
       let step = try step(of: fields)
       guard let format = configuration.quantization(at: step) else { throw .kind(fields.kind.rawValue) }
       guard fields.elements == dimension else { throw .dimension(fields.elements) }
-      return .delta(step: step, try vector(in: payload, as: format, owner))
-    case .deltaRequest:
+      return .increment(step: step, try vector(in: payload, as: format, owner))
+    case .incrementRequest:
       guard fields.elements < fields.step else { throw .step(fields.elements) }
       if let payload { throw .payloadLength(payload.count) }
-      return .deltaRequest(step: try step(of: fields), base: Int(fields.elements))
+      return .incrementRequest(step: try step(of: fields), base: Int(fields.elements))
     case .modelHash, .gatherModelHash:
       let hash = Statement.Hash(try digest(in: payload, of: fields, at: try step(of: fields)))
       return .hash(fields.kind == .modelHash ? .model : .gatherModel, step: Int(fields.step), hash)

@@ -76,14 +76,14 @@ extension Message {
   /// The bytes after the header. A vector is not copied.
   var payload: SharedBytes? {
     switch self {
-    case .vector, .forwarded, .input, .delta: vector.map(SharedBytes.init(of:))
+    case .vector, .forwarded, .input, .increment: vector.map(SharedBytes.init(of:))
     case .agreement(let message): SharedBytes(message.bytes)
     case .hash(_, _, let hash): SharedBytes(hash.bytes)
     case .resumption(let vote): SharedBytes(vote.bytes)
     case .generation(let vote): SharedBytes(vote.bytes)
     case .statements(_, let statements): SharedBytes(statements.flatMap(\.bytes))
     case .counts(let counts): SharedBytes(counts.bytes)
-    case .request, .deltaRequest, .ping, .pong, .left, .done: nil
+    case .request, .incrementRequest, .ping, .pong, .left, .done: nil
     }
   }
 }

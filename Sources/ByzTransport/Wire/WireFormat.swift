@@ -7,7 +7,7 @@ import ByzProtocol
 /// The format of messages between nodes.
 ///
 /// A message has a header and, for some kinds, a payload, each in one ZeroMQ frame. So a vector is sent from its own
-/// memory, and used in that of its frame. It is little-endian binary32, but momentums and deltas have the run's
+/// memory, and used in that of its frame. It is little-endian binary32, but momentums and increments have the run's
 /// `Quantization`. Large vectors travel in `Pieces`.
 ///
 /// | offset | bytes | field                                                      |
@@ -57,9 +57,9 @@ public enum WireFormat {
     /// A vector that an agreement message has requested. The index of its author replaces the elements.
     case momentumInput = 11
     case gatherInput = 12
-    case delta = 15
+    case increment = 15
     /// The step of the base replaces the elements.
-    case deltaRequest = 16
+    case incrementRequest = 16
     case modelRequest = 17
     case momentumRequest = 18
     case gatherModelRequest = 19
@@ -89,7 +89,7 @@ public enum WireFormat {
       switch self {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint, .forwardedGatherModel:
         true
-      case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest, .delta, .deltaRequest: true
+      case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest, .increment, .incrementRequest: true
       case .momentumAgreement, .gatherAgreement, .momentumInput, .gatherInput, .gatherModelHash, .ping, .pong: false
       case .modelHash, .resumption, .generation, .statements, .counts, .left, .done, .hello, .refusal,
         .credit, .claims:

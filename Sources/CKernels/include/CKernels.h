@@ -28,8 +28,8 @@ enum { byz_distance_block = 128 };
 enum __attribute__((enum_extensibility(closed))) byz_pair_term { byz_pair_term_product, byz_pair_term_square };
 
 // Sets `sums`, `count` rows of `count` doubles, to the inner products of the vectors, or to their squared Euclidean
-// distances. `scratch` has space for `count` blocks of doubles, aligned to 64 bytes. Only the diagonal and the sums with
-// the first `wanted` rows are needed: the others may be 0.
+// distances. `scratch` has space for `count` blocks of doubles, aligned to 64 bytes. Only the diagonal and the sums
+// with the first `wanted` rows are needed: the others may be 0.
 //
 // All operations are on doubles. In each block, coordinate i is added to sum i modulo 8 of eight sums. Then
 // ((0 + 4) + (2 + 6)) + ((1 + 5) + (3 + 7)) is added to the result.

@@ -43,7 +43,8 @@ extension FuzzTarget {
       let written = writer.header(of: message, number: codec.number(in: header))
       try demand(written.elementsEqual(header), "\(message) is encoded as \(written)")
       switch message {
-      case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _), .delta(_, let vector):
+      case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _),
+        .increment(_, let vector):
         try demand(vector.storedBytes.elementsEqual(payload), "the payload is not \(vector)")
         try demand(vector.isFinite == vector.elements.allSatisfy(\.isFinite), "\(vector) is mistaken for finite or not")
       case .hash(_, _, let digest): try demand(digest.bytes.elementsEqual(payload), "the payload is not \(digest)")
@@ -55,7 +56,8 @@ extension FuzzTarget {
       case .counts(let counts):
         try demand(
           counts.bytes.elementsEqual(payload) && counts.isPossible(in: Run.steps), "the payload is not \(counts)")
-      case .request, .deltaRequest, .ping, .pong, .left, .done: try demand(frames.count == 1, "\(message) has a payload")
+      case .request, .incrementRequest, .ping, .pong, .left, .done:
+        try demand(frames.count == 1, "\(message) has a payload")
       }
     case .hello(let sender):
       try demand(frames.count == 1, "a hello has a payload")
@@ -101,7 +103,7 @@ private enum Run {
     func frames(_ codec: Codec, _ message: Message) -> [[UInt8]] {
       let header = codec.header(of: message, number: 7)
       switch message {
-      case .vector, .input, .delta:
+      case .vector, .input, .increment:
         let variants: [(UInt8, [UInt8])] = [(8, payload), (12, blocks(bits: 8)), (76, blocks(bits: 4))]
         return variants.map { [$0] + header + $1 }
       case .forwarded: return [[8] + header + payload]
@@ -111,7 +113,7 @@ private enum Run {
       case .generation(let vote): return [[8] + header + vote.bytes]
       case .statements(_, let statements): return [[8] + header + statements.flatMap(\.bytes)]
       case .counts(let counts): return [[8] + header + counts.bytes]
-      case .request, .deltaRequest, .ping, .pong, .left, .done: return [[0] + header]
+      case .request, .incrementRequest, .ping, .pong, .left, .done: return [[0] + header]
       }
     }
     var counts = MomentumCounts()
@@ -124,12 +126,12 @@ private enum Run {
     let otherRun = Codec(node: .server(1), digest: digest, configuration: configuration(.float32))
     let claims = worker.frames(claiming: [.server(1): .proxyFails], isTest: true)
     let claimed: [[UInt8]] = [[8] + claims.header + claims.payload]
-    let deltas = frames(server, .delta(step: 3, vector)) + frames(worker, .deltaRequest(step: 5, base: 3))
+    let increments = frames(server, .increment(step: 3, vector)) + frames(worker, .incrementRequest(step: 5, base: 3))
     return VectorKind.allCases.flatMap { kind in
       let (sender, asker) = kind.sender == .worker ? (worker, server) : (server, kind == .model ? worker : server)
       return frames(sender, .vector(kind, step: 3, vector)) + frames(asker, .request(kind, step: 99))
     } + frames(server, .hash(.model, step: 5, Statement.Hash(digest))) + frames(worker, .left(step: 5))
-      + frames(worker, .done) + claimed + deltas
+      + frames(worker, .done) + claimed + increments
       + frames(server, .counts(counts)) + messages.flatMap { frames(server, .agreement($0)) }
       + frames(server, .input(InstanceID(.momentum, step: 3), vector, of: .worker(6)))
       + frames(server, .generation(GenerationVote(GenerationRecord(entered: 1, ready: 2), isComplaining: true)))

@@ -22,7 +22,11 @@ import threading
 
 PR_SET_CHILD_SUBREAPER = 36
 # chmod comes first, since find cannot enter a closed directory. $0 matches the links that workspace.py has made.
-SWEEP = r'chmod -R u+rwX,a-s,go-w "$@" && find "$@" ! -type f,d \( -lname "$0" -o -printf . \) -delete'
+SWEEP = r"""
+chmod -R u+rwX,a-s,go-w "$@"
+status=$?
+find "$@" ! -type f,d \( -lname "$0" -o -printf . \) -delete && exit $status
+"""
 
 
 def run(command: list[str]) -> int:

@@ -1,14 +1,14 @@
 import ByzNumerics
 
-/// How a worker of a quantized run gets the servers' models from their deltas.
+/// How a worker of a quantized run gets the servers' models from their increments.
 ///
-/// A server sends the hash of its model, and the *chain* of deltas that leads to it from a *base*, an earlier model of
-/// the worker. The result counts as that server's model only if it has that hash. So a false delta is at most a false
-/// model, and a wrong base costs a request for the whole model.
+/// A server sends the hash of its model, and the *chain* of increments that leads to it from a *base*, an earlier model
+/// of the worker. The result counts as that server's model only if it has that hash. So a false increment is at most a
+/// false model, and a wrong base costs a request for the whole model.
 ///
 /// The base is the model of the worker's last gradient, or a server's own model if that was another one. Otherwise an
 /// honest server that differs from the rest after a restart would have to send every model whole.
-struct DeltaChains {
+struct IncrementChains {
   private struct Base {
     let step: Int
     let model: Vector
@@ -16,7 +16,7 @@ struct DeltaChains {
 
   /// A base is dropped if a chain fails from it, which bounds the work that a Byzantine server can cause.
   private struct Server {
-    var deltas: [Int: Vector] = [:]
+    var increments: [Int: Vector] = [:]
     /// The model of the worker's last gradient.
     var common: Base?
     /// The server's last model, unless the worker has used that very model.
@@ -31,13 +31,15 @@ struct DeltaChains {
     for server in configuration.quorums.serverIDs where configuration.isQuantized { servers[server] = Server() }
   }
 
-  /// Keeps `delta`, in place of the oldest if `server` has sent too many.
-  mutating func take(_ delta: Vector, of step: Int, from server: NodeID) -> Rejection? {
-    guard var deltas = servers[server]?.deltas, deltas[step] == nil else { return .duplicate }
-    guard delta.isFinite else { return .nonFinite }
-    deltas[step] = delta
-    if deltas.count > configuration.retainedDeltas, let oldest = deltas.keys.min() { deltas[oldest] = nil }
-    servers[server]?.deltas = deltas
+  /// Keeps `increment`, in place of the oldest if `server` has sent too many.
+  mutating func take(_ increment: Vector, of step: Int, from server: NodeID) -> Rejection? {
+    guard var increments = servers[server]?.increments, increments[step] == nil else { return .duplicate }
+    guard increment.isFinite else { return .nonFinite }
+    increments[step] = increment
+    if increments.count > configuration.retainedIncrements, let oldest = increments.keys.min() {
+      increments[oldest] = nil
+    }
+    servers[server]?.increments = increments
     return nil
   }
 
@@ -53,23 +55,23 @@ struct DeltaChains {
       if let model = models.first(where: { $0.sender == id })?.vector {
         server.own = model == parameters ? nil : Base(step: step, model: model)
       }
-      if step - (server.own?.step ?? step) >= configuration.maxDeltasInReply { server.own = nil }
+      if step - (server.own?.step ?? step) >= configuration.maxIncrementsInReply { server.own = nil }
       let oldest = min(step, server.own?.step ?? step)
-      server.deltas = server.deltas.filter { $0.key >= oldest }
+      server.increments = server.increments.filter { $0.key >= oldest }
       servers[id] = server
     }
   }
 
-  /// Whether the last delta before the model of `step` has arrived.
-  func hasDelta(before step: Int, from server: NodeID) -> Bool { servers[server]?.deltas[step - 1] != nil }
+  /// Whether the last increment before the model of `step` has arrived.
+  func hasIncrement(before step: Int, from server: NodeID) -> Bool { servers[server]?.increments[step - 1] != nil }
 
-  /// Requests the model of `step` from `peers`, as deltas where the worker has a base.
+  /// Requests the model of `step` from `peers`, as increments where the worker has a base.
   func request(_ step: Int, from peers: [NodeID]) -> [Action] {
     let byBase = Dictionary(grouping: peers) { peer in
       [servers[peer]?.own, servers[peer]?.common].compactMap { $0?.step }.first { $0 < step }
     }
     return byBase.sorted { $0.value[0] < $1.value[0] }.map { base, peers in
-      .send(base.map { .deltaRequest(step: step, base: $0) } ?? .request(.model, step: step), to: peers)
+      .send(base.map { .incrementRequest(step: step, base: $0) } ?? .request(.model, step: step), to: peers)
     }
   }
 
@@ -81,13 +83,14 @@ struct DeltaChains {
     case mismatch
   }
 
-  /// Follows the deltas of `server` to its model of `step`, which has `hash`.
+  /// Follows the increments of `server` to its model of `step`, which has `hash`.
   mutating func follow(_ server: NodeID, to step: Int, hash: Statement.Hash) -> Outcome {
     var outcome = Outcome.incomplete
     for path in [\Server.own, \.common] {
-      guard let base = servers[server]?[keyPath: path], (1...configuration.maxDeltasInReply).contains(step - base.step)
+      guard let base = servers[server]?[keyPath: path],
+        (1...configuration.maxIncrementsInReply).contains(step - base.step)
       else { continue }
-      let chain = (base.step..<step).compactMap { servers[server]?.deltas[$0] }
+      let chain = (base.step..<step).compactMap { servers[server]?.increments[$0] }
       guard chain.count == step - base.step else { continue }
       let model = chain.reduce(base.model) { configuration.applying($1, to: $0) }
       if model.hash == hash, model.isFinite { return .model(model) }

@@ -1,8 +1,8 @@
 import ByzNumerics
 import ByzProtocol
 
-/// A server that attacks the workers' `DeltaChains`. It signs one hash in each step, and so is never convicted.
-struct FalseDeltas: Fault {
+/// A server that attacks the workers' `IncrementChains`. It signs one hash in each step, and so is never convicted.
+struct FalseIncrements: Fault {
   let configuration: ProtocolConfiguration
   /// The server's true models of recent steps, and what it sends in their place.
   private var sent: [Int: (model: Vector, messages: [Message])] = [:]
@@ -14,17 +14,20 @@ struct FalseDeltas: Fault {
       step < configuration.training.steps, model.count == configuration.dimension
     else { return [action] }
     let messages = sent[step]?.messages ?? lies(about: model, of: step)
-    sent = sent.filter { $0.key >= step - configuration.retainedDeltas }
+    sent = sent.filter { $0.key >= step - configuration.retainedIncrements }
     sent[step] = (model, messages)
     return messages.flatMap { Action.send($0, to: receivers).restricted { $0.role == .worker } }
   }
 
   private func lies(about model: Vector, of step: Int) -> [Message] {
     guard let previous = sent[step - 1]?.model else { return [.vector(.model, step: step, model)] }
-    let delta = previous.scaled(by: 100, adding: -100, times: model).quantized(as: configuration.quantization(at: step - 1))
-    let chain = (max(0, step - configuration.maxDeltasInReply)..<step).map { Message.delta(step: $0, delta) }
+    let increment = previous.scaled(by: 100, adding: -100, times: model).quantized(
+      as: configuration.quantization(at: step - 1))
+    let chain = (max(0, step - configuration.maxIncrementsInReply)..<step).map {
+      Message.increment(step: $0, increment)
+    }
     return switch step % 4 {
-    case 0: chain + [.hash(.model, step: step, configuration.applying(delta, to: previous).hash)]
+    case 0: chain + [.hash(.model, step: step, configuration.applying(increment, to: previous).hash)]
     case 1: chain + [.hash(.model, step: step, model.hash)]
     case 2: chain + [.hash(.model, step: step, model.hash.complement)]
     default: [.hash(.model, step: step, model.hash)]
@@ -32,10 +35,11 @@ struct FalseDeltas: Fault {
   }
 
   static let description = FaultDescription(
-    "false-deltas", of: [.server],
-    summary: "lies in the deltas of a run with int8 or int4",
-    details: "It sends the longest chain of deltas, each of which is 100 times the true one, reversed. Step by step, it "
+    "false-increments", of: [.server],
+    summary: "lies in the increments of a run with int8 or int4",
+    details:
+      "It sends the longest chain of increments, each of which is 100 times the true one, reversed. Step by step, it "
       + "adds the hash of the false result, the true hash, or a hash of no model, and then sends the true hash alone. "
       + "With float32, it changes nothing."
-  ) { FalseDeltas(configuration: $0.configuration) }
+  ) { FalseIncrements(configuration: $0.configuration) }
 }
