@@ -11,8 +11,24 @@ import Testing
       Examples.analytic.replacing("{analytic: quadratic}", with: "{analytic: quadratic, dimension: 100000000}"),
       set: ["training.steps=1000000000"])
     #expect(TopologyReport(largest, file: "t.yaml").text.contains("all 1000000000 steps: "))
-    #expect(report.contains("all 500 steps: 7.82 GB"), "\(report)")
+    #expect(report.contains("all 500 steps: 7.84 GB"), "\(report)")
     #expect(report.contains(/of a server +898 kB +2.24 MB +1.25 s +0.25 s/), "\(report)")
+  }
+
+  /// A server's link carries 9.8 vectors in a step, so `int8` saves a second from about 430,000 parameters on.
+  @Test(arguments: [400_000, 450_000], ["agreed", "paper"]) func int8IsNamedIfItHelps(dimension: Int, kind: String)
+    throws
+  {
+    let fields = ["model={analytic: quadratic, dimension: \(dimension)}", "data=null", "protocol=\(kind)"]
+    let report = TopologyReport(try Examples.read(Examples.documented, set: fields), file: "t.yaml").overview
+    #expect(report.contains("int8 would save") == (dimension == 450_000 && kind == "agreed"))
+  }
+
+  @Test(arguments: ["paper", "synchronous"]) func thePapersProtocolsSendFloats(kind: String) {
+    let error = #expect(throws: (any Error).self) {
+      try Examples.read(Examples.documented, set: ["protocol=\(kind)", "training.precision=int4"])
+    }
+    #expect("\(error as Any)".contains("sends only float32"))
   }
 
   /// Each host sends three momentums of 318 kB, and its model to three workers in every other step.

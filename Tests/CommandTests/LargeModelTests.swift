@@ -19,7 +19,7 @@ import Testing
     try directory.write(
       """
       import byzsgd, numpy as np
-      for task in byzsgd.tasks(lambda random: {"w": random.normal(size=300_001)}, {"seen": np.zeros(2)}):
+      for task in byzsgd.tasks(lambda random: {"w": random.normal(size=600_001)}, {"seen": np.zeros(2)}):
           if task.gradient:
               task.gradient["w"] = task.parameters["w"] - task.worker.index
               task.gradient["seen"] = task.step + 0.001
@@ -33,7 +33,6 @@ import Testing
       training: {steps: 4, gather_every: 2, precision: int8}
       servers: {byzantine: 0, \(servers)}
       workers: {byzantine: 0, nodes: [{id: worker-0}, {id: worker-1}]}
-      protocol: \(betweenHosts ? "agreed" : "paper")
       """, to: "topology.yaml")
     if betweenHosts { try #require(try Program.run("keys", topology).status == 0) }
     // 6 MB are enough for some of the vectors, and 1 GB for all.
@@ -61,7 +60,7 @@ import Testing
       [
         "launch", "\(Repository.root)/topologies/quadratic.yaml", "--run-directory", files.path, "--set",
         "model.dimension=300000", "--set", "model.noise=0", "--set", "training.steps=30", "--set",
-        "training.gradient_clip=null",
+        "training.gradient_clip=null", "--set", "training.precision=int4",
       ], budget: "8M")
     let summary = try files.summary()
     #expect(result.status == 0 && summary.loss ?? .infinity < 30_000, "\(result)")

@@ -135,10 +135,10 @@ import Testing
       "\(second.errors)")
   }
 
-  /// Over real sockets, with vectors of two bytes for each number.
+  /// Over real sockets.
   @Test func aRunOnHostsBehindAStandInForSSH() throws {
     let hosts = try Hosts()
-    let result = try hosts.launch("--json", "--set", "training.precision=int8").wait()
+    let result = try hosts.launch("--json").wait()
     #expect(result.status == 0, "\(result.errors)")
     let summary = try hosts.files.summary()
     #expect(summary.outcome == .completed && summary.steps == 200 && summary.lost.isEmpty && summary.modelSpread != nil)

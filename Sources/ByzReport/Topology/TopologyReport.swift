@@ -417,9 +417,11 @@ extension TopologyReport {
     let needs = placement.needs(of: all, among: all)
     let steps = Double(topology.training.steps)
     var lines = [
-      "costs of all nodes together:", "  traffic: \(byteSize(bytes)) in a step, \(byteSize(bytes * steps)) in the run",
-      "  estimated memory on this host: \(byteSize(needs.memory)), excluding data and activations",
+      "costs of all nodes together:",
+      "  traffic: \(byteSize(bytes)) in a step, \(byteSize(bytes * steps + traffic.endBytes)) in the run",
     ]
+    lines += quantizing(traffic)
+    lines.append("  estimated memory on this host: \(byteSize(needs.memory)), excluding data and activations")
     if needs.writesPerStep > 0 {
       lines.append(
         "  vectors written to the disk: about \(byteSize(needs.writesPerStep)) in a step, "

@@ -80,7 +80,7 @@ extension FuzzTarget {
     model: {architecture: logistic}
     data: {dataset: mnist, path: /data}
     protocol: synchronous
-    training: {precision: int8, aggregation: {rule: krum, before: [nnm]}}
+    training: {precision: float32, aggregation: {rule: krum, before: [nnm]}}
     servers:
       nodes:
         - {id: server-0, host: ada@alpha, address: "tcp://alpha:7000", bind: "tcp://*:7000", data: "/a b", bus: \
