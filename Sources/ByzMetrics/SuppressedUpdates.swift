@@ -44,11 +44,7 @@ package struct SuppressedUpdates {
   }
 
   private static func share(of coordinates: [Int], in sample: AggregationSample) -> Double {
-    guard let first = coordinates.first, let last = coordinates.last else { return 0 }
-    func magnitudes(_ vector: Vector) -> [Float] {
-      vector.part(first..<last + 1).decoded.withUnsafeBufferPointer { part in coordinates.map { abs(part[$0 - first]) }
-      }
-    }
+    func magnitudes(_ vector: Vector) -> [Float] { coordinates.map { abs(vector[$0]) } }
     let rows = sample.inputs.map(magnitudes)
     let aggregate = magnitudes(sample.aggregate)
     let f = sample.tolerated

@@ -9,7 +9,9 @@ extension Swarm {
   ///
   /// Three of five are timely and have no failures (`Topology.isTimely`). One of five is timely apart from restarts,
   /// outages and cuts. The others are as hostile as those of `scenario(seed:steps:isAgreed:servers:)`.
-  static func agreeingScenario(seed: UInt64, steps: Int? = nil, servers: Int? = nil) -> Topology {
+  static func agreeingScenario(
+    seed: UInt64, steps: Int? = nil, servers: Int? = nil, precisions: [Precision] = Precision.allCases
+  ) -> Topology {
     var draw = Draw(seed: seed)
     draw.kind = .agreed
     draw.serverCount = servers
@@ -20,7 +22,7 @@ extension Swarm {
     topology.settings.kind = .agreed
     topology.settings.deltaMilliseconds = own.pick([2, 10, 50])
     topology.settings.memoryCheckEvery = own.pick([1, 2, 3])
-    own.drawPrecision(of: &topology)
+    own.drawPrecision(of: &topology, from: precisions)
     guard topology.agreesOnInputs else { return topology }
     let hostile = topology.schedule
     let kind = own.integer(0...9)
@@ -43,8 +45,8 @@ extension Draw {
       workerQuorum: happens(0.8) ? nil : 2 * byzantineWorkers + 1)
   }
 
-  mutating func drawPrecision(of topology: inout Topology) {
-    topology.training.precision = pick(Precision.allCases)
+  mutating func drawPrecision(of topology: inout Topology, from precisions: [Precision]) {
+    topology.training.precision = pick(precisions)
     // A block is larger than these tiny models, and should take the time that was drawn for one.
     let growth = Double(topology.protocolConfiguration.momentumBytes) / Double(topology.vectorBytes)
     topology.schedule.bandwidth? *= growth

@@ -46,16 +46,20 @@ public enum Swarm {
     }
   }
 
-  /// - Parameter servers: n_ps of an `agreed` or `hostile` scenario; drawn if nil.
-  static func scenario(of kind: Kind, seed: UInt64, steps: Int? = nil, servers: Int? = nil) -> Topology {
+  /// - Parameters:
+  ///   - servers: n_ps of an `agreed` or `hostile` scenario; drawn if nil.
+  ///   - precisions: those from which such a scenario draws.
+  static func scenario(
+    of kind: Kind, seed: UInt64, steps: Int? = nil, servers: Int? = nil, precisions: [Precision] = Precision.allCases
+  ) -> Topology {
     var draw = Draw(seed: seed).stream(.length)
     switch kind {
     case .synchronous: return synchronousScenario(seed: seed, steps: steps)
-    case .agreed: return agreeingScenario(seed: seed, steps: steps, servers: servers)
+    case .agreed: return agreeingScenario(seed: seed, steps: steps, servers: servers, precisions: precisions)
     case .paper: return scenario(seed: seed, steps: steps)
     case .hostile:
       var topology = scenario(seed: seed, steps: steps ?? draw.length(), isAgreed: true, servers: servers)
-      draw.drawPrecision(of: &topology)
+      draw.drawPrecision(of: &topology, from: precisions)
       return topology
     case .mixed:
       let kind: Kind = draw.happens(0.7) ? .agreed : draw.pick([.paper, .synchronous, .hostile])
@@ -74,9 +78,10 @@ public enum Swarm {
 
   /// Runs the scenario of `seed`.
   package static func test(
-    _ kind: Kind = .paper, seed: UInt64, steps: Int? = nil, servers: Int? = nil, hooks: Simulation.Hooks = .identity
+    _ kind: Kind = .paper, seed: UInt64, steps: Int? = nil, servers: Int? = nil,
+    precisions: [Precision] = Precision.allCases, hooks: Simulation.Hooks = .identity
   ) -> Verdict {
-    let topology = scenario(of: kind, seed: seed, steps: steps, servers: servers)
+    let topology = scenario(of: kind, seed: seed, steps: steps, servers: servers, precisions: precisions)
     let result = run(topology, hooks: hooks, endsAtViolation: true)
     var violations = result.violations
     if violations.isEmpty, seed % repeatedScenarios == 0, run(topology, hooks: hooks).digest != result.digest {

@@ -36,7 +36,9 @@ import Testing
   }
 
   @Test(arguments: [1, 3]) func serversThatDoNotVoteSendIncrements(count: Int) throws {
-    #expect(try traffic(.int8, "servers={count: \(count), byzantine: 0}") == Double(14 * count) * 130 / 512)
+    // Their gathers would add whole models.
+    let models = try traffic(.int8, "servers={count: \(count), byzantine: 0}", "training.gather_every=100")
+    #expect(models == Double(14 * count) * 130 / 512)
   }
 
   @Test(arguments: [Precision.int8, .int4], ["false-increments", "greedy:times=2", "reversed"])

@@ -270,7 +270,7 @@ public struct TopologyReport {
     let steps = topology.training.steps
     let parts = traffic.flows.grouped { $0.name }.map { "  \($0[0].name): \(byteSize(traffic.bytes(of: $0[0].name)))" }
     return """
-      a step with d = \(dimension), a vector of \(byteSize(4 * Double(dimension))):
+      a step with d = \(dimension), a vector of \(byteSize(Double(topology.protocolConfiguration.momentumBytes))):
       \(parts.joined(separator: "\n"))
         all \(steps) steps: \(byteSize(traffic.bytes() * Double(steps) + traffic.endBytes))
       \((links(traffic) + quantizing(traffic)).joined(separator: "\n"))

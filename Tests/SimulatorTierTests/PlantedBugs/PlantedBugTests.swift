@@ -68,11 +68,10 @@ import Testing
   @Test(arguments: cases) func isFoundAndReduced(planted: Case) throws {
     let hooks = planted.bug.hooks
     let seeds = planted.seed..<planted.seed + 2_000
-    func find(among seeds: Range<UInt64>) -> Swarm.Finding? {
-      Swarm.test(planted.kind, seeds: seeds, steps: planted.steps, hooks: hooks) { _ in true }.findings.first
+    var finding: Swarm.Finding?
+    for seed in seeds where finding == nil {
+      finding = Swarm.test(planted.kind, seed: seed, steps: planted.steps, precisions: [.float32], hooks: hooks).finding
     }
-    // The first seed alone, since with the bug some other scenarios take minutes.
-    let finding = find(among: seeds.prefix(1)) ?? find(among: seeds.dropFirst())
     if let finding, finding.seed != planted.seed { print("\(planted.bug) is found faster from seed \(finding.seed)") }
     let smallest = Swarm.shrink(try #require(finding), hooks: hooks, limit: 30)
     #expect(smallest.violations.first?.invariant == planted.invariant, "\(smallest.violations)")
