@@ -108,7 +108,9 @@ def test_a_script_that_trains_alone_replaces_no_file_of_the_joint_run():
 
 
 @pytest.mark.parametrize("loss, has_loss", [(np.nan, True), (torch.tensor(np.inf), True), (None, False), ([], False)])
-def test_a_loss_that_is_not_finite_differs_from_a_missing_one(loss, has_loss):
+def test_a_loss_that_is_not_finite_differs_from_a_missing_one(loss, has_loss, monkeypatch):
+    # Later tests fork this process, and would inherit the warning.
+    monkeypatch.setattr("byzsgd._errors.warnings", [])
     measured = validation(loss=loss, predictions=PREDICTIONS, targets=TARGETS)
     assert measured["loss"] is None
     assert measured["has_loss"] == has_loss
