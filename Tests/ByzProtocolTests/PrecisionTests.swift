@@ -65,6 +65,7 @@ import Testing
     let actions = deliver([.increment(step: 0, Self.start.quantized(as: configuration.quantization(at: 0))), hash])
     #expect(models(in: actions) == [])
     #expect(sent(actions) == [.request(.model, step: 1)])
+    #expect(actions.contains { if case .reject(.server(0), .wrongIncrements) = $0 { true } else { false } })
   }
 
   @Test mutating func aLateWorkerGetsWhatIsSmaller() {
@@ -92,6 +93,14 @@ import Testing
     run(until: 6)
     let replies = [3, 4].flatMap { ask(.request(.model, step: 6), after: $0) }
     #expect(replies == ["hash", "model"])
+  }
+
+  @Test mutating func anOverdraftIsForgiven() {
+    run(until: 5)
+    for wanted in 3...5 { _ = ask(.request(.model, step: wanted), after: 2) }
+    run(until: 21)
+    let replies = (19...21).flatMap { ask(.request(.model, step: $0), after: 2) }
+    #expect(replies == ["model", "model", "model"])
   }
 
   @Test mutating func rationsAreRenewed() {

@@ -16,12 +16,11 @@ import Testing
   }
 
   /// A server's link carries 9.8 vectors in a step, so `int8` saves a second from about 430,000 parameters on.
-  @Test(arguments: [400_000, 450_000], ["agreed", "paper"]) func int8IsNamedIfItHelps(dimension: Int, kind: String)
-    throws
-  {
+  @Test(arguments: [(450_000, "agreed", true), (400_000, "agreed", false), (450_000, "paper", false)])
+  func int8IsNamedIfItHelps(dimension: Int, kind: String, isNamed: Bool) throws {
     let fields = ["model={analytic: quadratic, dimension: \(dimension)}", "data=null", "protocol=\(kind)"]
     let report = TopologyReport(try Examples.read(Examples.documented, set: fields), file: "t.yaml").overview
-    #expect(report.contains("int8 would save") == (dimension == 450_000 && kind == "agreed"))
+    #expect(report.contains("int8 would save") == isNamed)
   }
 
   @Test(arguments: ["paper", "synchronous"]) func thePapersProtocolsSendFloats(kind: String) {

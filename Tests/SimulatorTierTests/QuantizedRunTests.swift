@@ -47,6 +47,24 @@ import Testing
     #expect(attacked < 1.5 * 49 / Double(precision.vectorsPerModel))
   }
 
+  @Test func steeredRoundingsReachTheServers() throws {
+    let vectors = try [0, 8].map { tries in
+      let text = """
+        model: {analytic: quadratic, dimension: 1280, noise: 1}
+        training: {steps: 2, precision: int4}
+        servers: {count: 1}
+        workers: {count: 7, byzantine: 2}
+        """
+      let fault = "worker-5-6=little-is-enough:search=1,rounding=\(tries)"
+      var sent: [Message] = []
+      _ = Swarm.run(try Topology(yaml: text, file: "run.yaml", faults: [fault])) { event in
+        if case .sent(let message, _) = event.what, event.node == .worker(6) { sent.append(message) }
+      }
+      return try #require(sent.compactMap(\.vector).first)
+    }
+    #expect(vectors[0] != vectors[1])
+  }
+
   /// Its rule has lost its memory, so its models differ for a while. Workers need them, since another server is silent.
   @Test func aRestartedServerSendsIncrements() throws {
     let restart = "simulation.restarts=[{node: server-0, at_ms: 10000, after_ms: 100, disk: true}]"

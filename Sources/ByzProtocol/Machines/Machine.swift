@@ -214,6 +214,8 @@ public enum Rejection: String, CaseIterable, Sendable {
   case nonFinite
   /// The vector is not the decided one that the receiver has requested.
   case wrongHash
+  /// A server's increments do not lead to its model. An honest one can cause that if it differs from the others.
+  case wrongIncrements
   /// The sender is proven to have equivocated.
   case convicted
   /// The sender presented a statement that its alleged author did not sign.

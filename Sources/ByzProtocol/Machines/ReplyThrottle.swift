@@ -11,6 +11,7 @@
 ///
 /// A run can need a peer that has used up its ration. So a peer may *overdraw* once a step takes twice the usual time.
 /// Its models may themselves make steps late, so that factor doubles after each step in which it does, up to 8 or 16.
+/// It halves again after each period in which the peer has kept to its ration.
 struct ReplyThrottle {
   private struct Request: Hashable {
     /// Nil for an increment.
@@ -34,6 +35,8 @@ struct ReplyThrottle {
   private var period = 0
   /// The peers that have overdrawn in this step.
   private var overdrawn: Set<NodeID> = []
+  /// The peers that have asked for more than their ration in `period`.
+  private var exhausted: Set<NodeID> = []
   /// From which `lateness` on a peer may overdraw, if it has done so before.
   private var minLateness: [NodeID: Double] = [:]
   /// The time of the node's step so far, as a multiple of the usual time; nil while nothing is rationed.
@@ -63,6 +66,7 @@ struct ReplyThrottle {
       if used[request.account, default: 0] + cost <= (request.account.author == nil ? ration : ration / 2) {
         used[request.account, default: 0] += cost
       } else {
+        exhausted.insert(peer)
         guard lateness >= minLateness[peer, default: 2] else { return false }
         overdrawn.insert(peer)
       }
@@ -87,7 +91,10 @@ struct ReplyThrottle {
     }
     for peer in overdrawn { minLateness[peer] = min(2 * minLateness[peer, default: 2], Double(ration)) }
     overdrawn = []
-    if step / ration != period { renewRations() }
+    guard step / ration != period else { return }
     period = step / ration
+    for (peer, factor) in minLateness where !exhausted.contains(peer) { minLateness[peer] = max(2, factor / 2) }
+    exhausted = []
+    renewRations()
   }
 }

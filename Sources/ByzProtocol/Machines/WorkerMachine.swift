@@ -45,24 +45,24 @@ public struct WorkerMachine: TrainingMachine {
   var wait: QuorumWait
   var waitPolicy: WaitPolicy
   /// How much the worker computes in each step.
-  private let work: WorkSize
+  let work: WorkSize
   /// Detects failed servers from this worker's pulls alone. Other workers pull from a server in different steps.
   var pullFailureDetector: FailureDetector
   /// The servers whose model was missing when the worker last waited for it.
   var absentees: Set<NodeID> = []
-  private var estimator: MomentumEstimator
-  private var divergence: DivergenceDetector
+  var estimator: MomentumEstimator
+  var divergence: DivergenceDetector
   /// The saved checkpoints that are still ahead of the worker, kept because the servers may jump to their steps.
-  private var saved: [Checkpoint]
-  public private(set) var progress = TrainingProgress()
-  private var nextStep: Int { progress.step.map { $0 + 1 } ?? 0 }
-  private var momentums: Retention
+  var saved: [Checkpoint]
+  public internal(set) var progress = TrainingProgress()
+  var nextStep: Int { progress.step.map { $0 + 1 } ?? 0 }
+  var momentums: Retention
   /// In a signed run, the inputs of the last median, which the worker forwards to lagging servers.
-  private var keptQuorum = KeptQuorum()
-  private var replies: ReplyThrottle
+  var keptQuorum = KeptQuorum()
+  var replies: ReplyThrottle
   var now = Duration.zero
-  private var computingSince = Duration.zero
-  private var lingering: Lingering
+  var computingSince = Duration.zero
+  var lingering: Lingering
   private var departures: Departures
   var filters: PullFilters
   private var counts: [NodeID: MomentumCounts] = [:]
@@ -257,7 +257,7 @@ public struct WorkerMachine: TrainingMachine {
 // MARK: - Collecting models
 
 extension WorkerMachine {
-  private mutating func awaitModels(of step: Int) -> [Action] {
+  mutating func awaitModels(of step: Int) -> [Action] {
     models.inbox.want(step)
     waitPolicy.beginStep(at: now)
     // If more than f_ps servers are absent, some honest ones are lagging. Waiting for a quorum instead of pulling keeps
@@ -288,7 +288,11 @@ extension WorkerMachine {
   mutating func collect() -> [Action] {
     guard case .collecting = phase else { return [] }
     models.inbox.resolveHashes()
-    if configuration.isQuantized { models.inbox.resolveHashes(by: &chains) }
+    let mismatched = configuration.isQuantized ? models.inbox.resolveHashes(by: &chains) : []
+    return mismatched.map { .reject(from: $0, .wrongIncrements) } + estimateIfReady()
+  }
+
+  private mutating func estimateIfReady() -> [Action] {
     let quorum = models.quorum
     if let step = models.inbox.newestStep(heldFrom: quorum) {
       // Waiting for more models of an old step would make the worker fall further behind.
@@ -424,84 +428,5 @@ extension WorkerMachine {
     let next = Dictionary(grouping: holders) { (models.inbox.newestStep(from: $0) ?? models.wanted) + 1 }
     return next.filter { $0.key < configuration.modelSteps }.sorted { $0.key < $1.key }
       .flatMap { chains.request($0.key, from: $0.value) }
-  }
-}
-
-// MARK: - Sending momentums
-
-extension WorkerMachine {
-  mutating func finish(_ candidate: Candidate, gradient: Vector, loss: Double) -> [Action] {
-    let step = candidate.step
-    restoreMomentum(for: step)
-    waitPolicy.gradientTime = now - computingSince
-    let (momentum, isFinite) = momentum(of: gradient, at: candidate.parameters, step: step)
-    divergence.record(isFinite: isFinite)
-    if divergence.hasDiverged {
-      phase = .diverged
-      return [.diverge(step: step)]
-    }
-    if isFinite { filters.setReference(candidate, gradient: gradient, momentum: momentum) } else { filters.forget() }
-    progress.step = step
-    momentums.keep(momentum, of: step)
-    momentums.advance(to: step)
-    replies.forget(before: step - configuration.settings.retainedSteps + 1)
-    let report = Report.estimated(
-      step: step, loss: loss, contributors: candidate.contributors, source: candidate.source,
-      distances: candidate.distances)
-    // A worker's own training loop may not report its loss, and a private worker must not.
-    let needsLoss = configuration.loop.reportsLoss && configuration.training.privacy == nil
-    let nonFinite =
-      isFinite && (loss.isFinite || !needsLoss) ? [] : [Action.report(.nonFinite(step: step))]
-    let sent =
-      [Action.send(.vector(.momentum, step: step, momentum), to: servers)] + nonFinite + [.report(report)]
-      + (configuration.saves(at: nextStep) ? checkpoints.map { .save($0) } : [])
-    return sent + awaitModels(of: nextStep)
-  }
-
-  /// Restores the momentum whose step is nearest to `step`, even if it is later: a new generation often repeats the
-  /// step that the worker has just finished.
-  private mutating func restoreMomentum(for step: Int) {
-    let isFirst = nextStep == 0
-    if let checkpoint = saved.nearest(to: step), isFirst || abs(checkpoint.step - step) < step - nextStep {
-      estimator = MomentumEstimator(
-        configuration.training, statistics: configuration.statistics, after: checkpoint.momentum)
-    } else if isFirst {
-      estimator.join(at: step)
-    }
-    saved.removeAll { $0.step <= step + 1 }
-  }
-
-  /// The vector to send for `gradient`, and whether all of it is finite.
-  ///
-  /// After a non-finite gradient or momentum, the estimator keeps its previous state, and the worker sends its last
-  /// momentum again, or zeros before the first. Non-finite statistics are replaced by those of the model.
-  private mutating func momentum(of gradient: Vector, at parameters: Vector, step: Int) -> (
-    vector: Vector, isFinite: Bool
-  ) {
-    let previous = estimator
-    let format = configuration.quantization(at: step)
-    let momentum = estimator.update(gradient: gradient, at: parameters, share: work.share(of: configuration.work))
-      .quantized(as: format)
-    if momentum.isFinite { return (momentum.spilled, true) }
-    let statistics = configuration.statistics
-    var own = momentum.dropLast(statistics)
-    if !own.isFinite {
-      estimator = previous
-      own = momentums.newest?.vector.dropLast(statistics) ?? previous.state ?? Vector(repeating: 0, count: own.count)
-    }
-    let source = momentum.suffix(statistics).isFinite ? momentum : parameters
-    return (own.joined(with: source.suffix(statistics)).quantized(as: format), false)
-  }
-
-  /// Forwards the inputs of the last median to a server that may be lagging, if their step is at least `first`.
-  private mutating func forwardModels(from first: Int, to server: NodeID) -> [Action] {
-    replies.send(
-      keptQuorum.messages(for: server, from: first, configuration.adoptionQuorum, by: id), to: server, at: now)
-  }
-
-  private mutating func serve(_ server: NodeID, momentumOf step: Int) -> [Action] {
-    // If the momentum does not exist yet, it will go to all servers anyway.
-    let reply = momentums.vector(of: step).map { [Message.vector(.momentum, step: $0.step, $0.vector)] } ?? []
-    return replies.send(reply, to: server, at: now) + lingering.resendDone(to: server)
   }
 }

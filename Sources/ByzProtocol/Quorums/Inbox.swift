@@ -146,19 +146,24 @@ extension Inbox {
   }
 
   /// Replaces unresolved hashes by the models to which their senders' increments lead.
-  mutating func resolveHashes(by chains: inout IncrementChains) {
+  ///
+  /// - Returns: the senders whose increments have led to another model.
+  mutating func resolveHashes(by chains: inout IncrementChains) -> [NodeID] {
+    var mismatched: [NodeID] = []
     for entry in unresolved where rejection(of: entry.step, from: entry.peer) == nil {
       switch chains.follow(entry.peer, to: entry.step, hash: entry.hash) {
       case .model(let model):
         insert(model, step: entry.step, from: entry.peer)
         resolveHashes()
       case .mismatch:
+        mismatched.append(entry.peer)
         for index in unresolved.indices where unresolved[index].peer == entry.peer {
           unresolved[index].isRequested = false
         }
       case .incomplete: break
       }
     }
+    return mismatched
   }
 
   /// The peers that must still be asked, so that `count` are asked for each unresolved hash of the wanted step.

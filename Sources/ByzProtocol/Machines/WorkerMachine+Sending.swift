@@ -1,0 +1,79 @@
+import ByzNumerics
+
+/// How a worker turns a gradient into its momentum, and what it sends again on request.
+extension WorkerMachine {
+  mutating func finish(_ candidate: Candidate, gradient: Vector, loss: Double) -> [Action] {
+    let step = candidate.step
+    restoreMomentum(for: step)
+    waitPolicy.gradientTime = now - computingSince
+    let (momentum, isFinite) = momentum(of: gradient, at: candidate.parameters, step: step)
+    divergence.record(isFinite: isFinite)
+    if divergence.hasDiverged {
+      phase = .diverged
+      return [.diverge(step: step)]
+    }
+    if isFinite { filters.setReference(candidate, gradient: gradient, momentum: momentum) } else { filters.forget() }
+    progress.step = step
+    momentums.keep(momentum, of: step)
+    momentums.advance(to: step)
+    replies.forget(before: step - configuration.settings.retainedSteps + 1)
+    let report = Report.estimated(
+      step: step, loss: loss, contributors: candidate.contributors, source: candidate.source,
+      distances: candidate.distances)
+    // A worker's own training loop may not report its loss, and a private worker must not.
+    let needsLoss = configuration.loop.reportsLoss && configuration.training.privacy == nil
+    let nonFinite =
+      isFinite && (loss.isFinite || !needsLoss) ? [] : [Action.report(.nonFinite(step: step))]
+    let sent =
+      [Action.send(.vector(.momentum, step: step, momentum), to: servers)] + nonFinite + [.report(report)]
+      + (configuration.saves(at: nextStep) ? checkpoints.map { .save($0) } : [])
+    return sent + awaitModels(of: nextStep)
+  }
+
+  /// Restores the momentum whose step is nearest to `step`, even if it is later: a new generation often repeats the
+  /// step that the worker has just finished.
+  private mutating func restoreMomentum(for step: Int) {
+    let isFirst = nextStep == 0
+    if let checkpoint = saved.nearest(to: step), isFirst || abs(checkpoint.step - step) < step - nextStep {
+      estimator = MomentumEstimator(
+        configuration.training, statistics: configuration.statistics, after: checkpoint.momentum)
+    } else if isFirst {
+      estimator.join(at: step)
+    }
+    saved.removeAll { $0.step <= step + 1 }
+  }
+
+  /// The vector to send for `gradient`, and whether all of it is finite.
+  ///
+  /// After a non-finite gradient or momentum, the estimator keeps its previous state, and the worker sends its last
+  /// momentum again, or zeros before the first. Non-finite statistics are replaced by those of the model.
+  private mutating func momentum(of gradient: Vector, at parameters: Vector, step: Int) -> (
+    vector: Vector, isFinite: Bool
+  ) {
+    let previous = estimator
+    let format = configuration.quantization(at: step)
+    let momentum = estimator.update(gradient: gradient, at: parameters, share: work.share(of: configuration.work))
+      .quantized(as: format)
+    if momentum.isFinite { return (momentum.spilled, true) }
+    let statistics = configuration.statistics
+    var own = momentum.dropLast(statistics)
+    if !own.isFinite {
+      estimator = previous
+      own = momentums.newest?.vector.dropLast(statistics) ?? previous.state ?? Vector(repeating: 0, count: own.count)
+    }
+    let source = momentum.suffix(statistics).isFinite ? momentum : parameters
+    return (own.joined(with: source.suffix(statistics)).quantized(as: format), false)
+  }
+
+  /// Forwards the inputs of the last median to a server that may be lagging, if their step is at least `first`.
+  mutating func forwardModels(from first: Int, to server: NodeID) -> [Action] {
+    replies.send(
+      keptQuorum.messages(for: server, from: first, configuration.adoptionQuorum, by: id), to: server, at: now)
+  }
+
+  mutating func serve(_ server: NodeID, momentumOf step: Int) -> [Action] {
+    // If the momentum does not exist yet, it will go to all servers anyway.
+    let reply = momentums.vector(of: step).map { [Message.vector(.momentum, step: $0.step, $0.vector)] } ?? []
+    return replies.send(reply, to: server, at: now) + lingering.resendDone(to: server)
+  }
+}
