@@ -10,6 +10,9 @@ struct ByzantineMachine: Machine {
   private let initial: any Machine
   private var faults: [any Fault]
   private let configuration: ProtocolConfiguration
+  /// The weights in the node's last honest momentum, and in the last overheard one. A forgery can precede the first.
+  private var ownWeight: Float?
+  private var overheardWeight: Float = 1
 
   /// - Parameter honest: a machine that has not handled any event.
   init(_ honest: any Machine, playing faults: [any Fault], in configuration: ProtocolConfiguration) {
@@ -30,7 +33,7 @@ struct ByzantineMachine: Machine {
   mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     for index in faults.indices { faults[index].advance(to: time) }
     if case .restored = event { for index in faults.indices { faults[index].enterGeneration() } }
-    var events = [event]
+    var events = [withoutWeight(event)]
     var actions: [Action] = []
     for index in faults.indices.reversed() {
       var passed: [Event] = []
@@ -49,23 +52,40 @@ struct ByzantineMachine: Machine {
     for event in events {
       // No fault handled this timer, and honest machines have no `fault` timers.
       if case .timer(.fault) = event { continue }
-      actions += rewritten(honest.handle(event, at: time), from: 0)
+      let own = honest.handle(event, at: time)
+      actions += rewritten(configuration.isWeighted ? own.map { withoutWeight($0) } : own, from: 0)
     }
-    return configuration.isQuantized ? actions.map(quantized) : actions
+    return configuration.isQuantized || configuration.isWeighted ? actions.map(encoded) : actions
   }
 
-  /// Faults compute with floats, which receivers would drop where they expect a quantized vector.
-  private func quantized(_ action: Action) -> Action {
-    guard case .send(let message, let receivers) = action, let step = message.step, let vector = message.vector,
-      vector.count == configuration.dimension
-    else { return action }
-    var rounded: Vector { vector.quantized(as: configuration.quantization(at: step)) }
-    return switch message {
-    case .vector(.momentum, _, _): .send(.vector(.momentum, step: step, rounded), to: receivers)
-    case .increment: .send(.increment(step: step, rounded), to: receivers)
-    case .input(let instance, _, let author) where instance.kind == .momentum:
-      .send(.input(instance, rounded, of: author), to: receivers)
-    default: action
+  /// Faults do not see weights. One that reversed the weight with the momentum would only silence its own node.
+  private mutating func withoutWeight(_ action: Action) -> Action {
+    guard case .send(.vector(.momentum, let step, let momentum), let receivers) = action else { return action }
+    ownWeight = configuration.weight(in: momentum)
+    return .send(.vector(.momentum, step: step, momentum.dropLast(1)), to: receivers)
+  }
+
+  private mutating func withoutWeight(_ event: Event) -> Event {
+    guard configuration.isWeighted, case .overheard(.vector(.momentum, let step, let momentum), let sender) = event,
+      momentum.count == configuration.length(of: .momentum)
+    else { return event }
+    overheardWeight = configuration.weight(in: momentum)
+    return .overheard(.vector(.momentum, step: step, momentum.dropLast(1)), of: sender)
+  }
+
+  /// Faults compute with d floats, which receivers would drop where they expect another format.
+  private func encoded(_ action: Action) -> Action {
+    guard case .send(let message, let receivers) = action else { return action }
+    switch message {
+    case .vector(.momentum, let step, let vector) where vector.count == configuration.dimension:
+      let sent = configuration.encoding(vector, weight: ownWeight ?? overheardWeight, at: step)
+      return .send(.vector(.momentum, step: step, sent), to: receivers)
+    case .increment(let step, let vector) where vector.count == configuration.dimension:
+      return .send(.increment(step: step, vector.quantized(as: configuration.quantization(at: step))), to: receivers)
+    case .input(let instance, let vector, let author) where vector.count == configuration.length(of: instance.kind):
+      let format = configuration.quantization(of: instance.kind, at: instance.step)
+      return .send(.input(instance, vector.quantized(as: format), of: author), to: receivers)
+    default: return action
     }
   }
 

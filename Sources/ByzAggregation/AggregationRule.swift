@@ -95,6 +95,8 @@ public struct AggregationContext: Sendable {
   /// The number of each input's sender, by which a memory recognizes it in later rounds. Nil if the inputs have no
   /// lasting senders, as buckets do not.
   public var senders: [Int]?
+  /// The weight of each input for ``FederatedAveraging``. Other rules ignore it, since a sender can claim any.
+  public var weights: [Float]?
   /// The maximum number of threads. It does not affect the result.
   public var threads: Int
   /// Distances that this process has computed before; nil if it never compares vectors twice.

@@ -110,6 +110,9 @@ public enum AggregationRules {
       "reduces the weights of outliers, and takes the weighted mean with the smallest variance",
       needs: "n >= 2f + 1, f n^3 <= \(CovarianceFilter.maxOperations)"),
     .init("average", Average(), "averages all inputs, without any defence", needs: "n >= 1"),
+    .init(
+      FederatedAveraging.name, FederatedAveraging(),
+      "averages all inputs, weighted by the workers' numbers of examples, without any defence", needs: "n >= 1"),
   ]
 
   /// All pre-aggregations.
@@ -150,6 +153,9 @@ public enum AggregationRules {
         try make(specification.rule, from: all, kind: .rule)
       }
     if specification.preAggregations.isEmpty { return rule }
+    if rule.isWeighted {
+      throw SpecificationError(description: "\(rule.name) takes no pre-aggregation: use average, which has no weights")
+    }
     var steps: [any PreAggregation] = []
     for step in specification.preAggregations {
       steps.append(try make(step, from: preAggregations, kind: .preAggregation))

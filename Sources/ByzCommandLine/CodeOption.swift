@@ -120,9 +120,8 @@ extension CodeConsent {
       return try (needsDryRun ? known.afterDryRun(noting: note) : known).described(by: described)
     }
     if whole.isFlowerApp, whole.quorums.workers.count > 1 {
-      note(
-        "note: the rule decides the workers' weights, whatever their numbers of examples, and the app's own history "
-          + "has only its site's metrics")
+      let weights = whole.rule.isWeighted ? "" : ", and the rule ignores the workers' numbers of examples"
+      note("note: the app's own history has only its site's metrics\(weights)")
     }
     if let caveat = whole.equalWorkCaveat { note("warning: \(caveat)") }
     // A survey can reorder names, and so change what sites have compared.
@@ -147,7 +146,7 @@ package func survey(_ topology: Topology, at nodes: [NodeID]? = nil) throws -> T
   let servers = nodes.filter { $0.role == .server }.map { WorkloadRun(of: $0, in: topology) }
   guard let model = topology.model.python, !workers.isEmpty else { return topology }
   let result = try checkingUsage { try model.survey(workers: workers, servers: servers) }
-  for warning in result.warnings { note("warning: \(warning.sanitized(atMost: 500))") }
+  Display.newLines(forWarnings: result.warnings).forEach(note)
   // The initial model decides the order of the names that the program does not declare.
   let found = result.model.names.ordered(asIn: InitialModel(of: topology).names() ?? DataNames())
   return topology.computing(with: result.model.named(model.names.completed(by: found)))

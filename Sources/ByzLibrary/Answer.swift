@@ -64,6 +64,7 @@ extension AggregationRules {
   /// The rule in the first line of `text` after the pre-aggregations in the others.
   static func rule(spelled text: String) throws -> any AggregationRule {
     let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
+    if lines[0] == FederatedAveraging.name { throw CallFailure("only a run has the weights for fedavg: use average") }
     return try rule(
       AggregationSpecification(
         rule: Specification(spelled: lines[0], as: "rule", example: "centered-clipping", "radius"),

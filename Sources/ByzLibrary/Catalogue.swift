@@ -25,7 +25,7 @@ public func catalogue(
         "n must be from 1 to \(maxVectors), f from 0 to n - 1 and d at least 1, but n = \(n), f = \(f) and d = \(d)"
       )
     }
-    let rules = try AggregationRules.all.map { entry in
+    let rules = try AggregationRules.all.filter { $0.name != FederatedAveraging.name }.map { entry in
       let described = JSONValue(entry.name, entry.summary, entry.parameters).adding([
         "condition": .text(entry.condition), "coordinatewise": .bool(try entry.make().isCoordinatewise),
       ])

@@ -69,7 +69,7 @@ final class Gradients {
           mailbox.post(.validated(step: step, result, parameters, generation: generation))
         }
         if sample.hasLeft, draw == 0 { return mailbox.post(.left(step: step)) }
-        mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss, generation: generation))
+        mailbox.post(.gradient(step: step, draw: draw, sample, generation: generation))
       } catch {
         let reason = "cannot compute the gradient of step \(step): \(error)"
         mailbox.post(.failed(reason, status: ExitStatus.ofNode(after: error)))

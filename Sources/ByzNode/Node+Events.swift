@@ -60,10 +60,10 @@ extension Node {
 
   func handle(_ event: NodeEvent) throws {
     switch event {
-    case .gradient(let step, let draw, let gradient, let loss, let requestedIn):
+    case .gradient(let step, let draw, let sample, let requestedIn):
       gradients?.noteResult(of: step, draw: draw)
       guard lifecycle.isActive, requestedIn == generation || topology.protocolKind.reusesGradients else { return }
-      try pass(.gradient(step: step, draw: draw, gradient, loss: loss))
+      try pass(sample.event(step: step, draw: draw))
     case .evaluated(let step, let evaluation):
       record.note(evaluation, step: step)
       if topology.training.keepsEvaluation(of: step) {

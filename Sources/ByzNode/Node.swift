@@ -148,6 +148,8 @@ public final class Node {
     if id.role == .server, let initial = try? InitialModel(of: topology).parameters() {
       record.watchModel(from: initial)
     }
+    // A server needs an app only for its initial model.
+    if id.role == .server, topology.isFlowerApp { topology.model.release() }
   }
 
   static func checkpoints(

@@ -95,7 +95,7 @@ private final class WorkQueue<Tool>: @unchecked Sendable {  // Safe: everything 
 
 /// Events that other threads pass to a node's main thread.
 enum NodeEvent: Sendable {
-  case gradient(step: Int, draw: Int, Vector, loss: Double, generation: Int)
+  case gradient(step: Int, draw: Int, GradientSample, generation: Int)
   /// A gradient comes with something to record: the number of examples, skipped ones, resets or warnings.
   case details(GradientSample)
   /// A private worker has charged its ledger.

@@ -83,14 +83,19 @@ package struct FlowerContext: Encodable, Hashable, Sendable {
   let randomStream: Int
   /// The coefficient of the classical momentum at the servers, which replaces that of FedAvgM; 0 without one.
   let serverMomentum: Double
+  /// Whether the rule takes the app's weights.
+  let isWeighted: Bool
 
-  package init(scripts: FlowerScripts?, workers: Int, worker: Int, randomStream: Int, serverMomentum: Double) {
+  package init(
+    scripts: FlowerScripts?, workers: Int, worker: Int, randomStream: Int, serverMomentum: Double, isWeighted: Bool
+  ) {
     server = scripts?.server
     client = scripts?.client
     self.workers = workers
     self.worker = worker
     self.randomStream = randomStream
     self.serverMomentum = serverMomentum
+    self.isWeighted = isWeighted
   }
 }
 

@@ -46,6 +46,10 @@ struct PythonEvaluator: Evaluator {
   }
 
   func evaluate(_ parameters: Vector) throws -> Evaluation {
+    // Only workers come to the evaluations of an app.
+    if model.isFlowerApp {
+      return try Answer(loss: nil, accuracy: nil, metrics: [:], hasLoss: false).evaluation(by: model.program.path)
+    }
     let (answer, _): (Answer, Vector) = try model.perform(
       PythonRequest(
         task: .evaluate, threads: run.threads, batch: run.batch, poison: run.targetedPoison.map(PythonPoison.init),

@@ -15,6 +15,7 @@ final class PythonWorker {
     /// The worker's number of examples by class, or in total. Missing if the program has not divided a common data set.
     let examples: [Int]?
     let trainingExamples: Int?
+    let weight: Double?
     let skippedExamples: Int?
     /// How often this process has reset the optimizer.
     let resets: Int?
@@ -28,7 +29,7 @@ final class PythonWorker {
     let isEpsilonUnknown: Bool?
 
     enum CodingKeys: String, CodingKey {
-      case loss, examples, validation, resets, warnings, epsilon
+      case loss, examples, validation, resets, warnings, epsilon, weight
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
       case isEpsilonUnknown = "is_epsilon_unknown", trainingExamples = "training_examples"
     }
@@ -117,6 +118,12 @@ final class PythonWorker {
       validation: try answer.validation?.evaluation(by: model.program.path))
     sample.trainingExamples = answer.trainingExamples.flatMap { 1...NumberBounds.maxValue ~= $0 ? $0 : nil }
     sample.warnings = answer.warnings ?? []
+    sample.weight = answer.weight
+    if run.isWeighted, sample.weight == nil, sample.trainingExamples == nil, previousStart == nil {
+      sample.warnings.append(
+        "it does not tell its number of training examples, so fedavg gives it the weight 1; see "
+          + "Documentation/reference/aggregation.md")
+    }
     sample.epsilon = answer.isEpsilonUnknown == true ? Double.nan : answer.epsilon
     // The program may be restarted while its node runs on.
     if sample.epsilon != nil { run.privacy?.start = .resumed }
@@ -141,5 +148,10 @@ final class PythonWorker {
 
 extension GradientSample {
   /// The sample for a step that is repeated: without what must be reported only once.
-  var repeated: GradientSample { GradientSample(gradient: gradient, loss: loss) }
+  var repeated: GradientSample {
+    var sample = GradientSample(gradient: gradient, loss: loss)
+    sample.trainingExamples = trainingExamples
+    sample.weight = weight
+    return sample
+  }
 }

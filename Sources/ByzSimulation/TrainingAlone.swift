@@ -32,7 +32,8 @@ package struct TrainingAlone {
     training.privacy = nil
     var topology = Topology(
       name: federated.name, seed: federated.seed, model: federated.model, training: training,
-      quorums: Quorums(servers: (1, 0), workers: (workers.count, 0)), rule: Average())
+      quorums: Quorums(servers: (1, 0), workers: (workers.count, 0)),
+      rule: federated.rule.isWeighted ? federated.rule : Average())
     topology.initialModel = federated.initialModel
     return topology
   }

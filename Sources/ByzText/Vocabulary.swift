@@ -30,7 +30,7 @@ package enum Vocabulary: String {
     switch self {
     case .command:
       ["run": "launch", "start": "launch", "train": "launch", "kill": "inject", "pause": "inject", "ps": "status"]
-    case .rule: ["mean": "average", "fedavg": "average"]
+    case .rule: ["mean": "average"]
     case .field:
       [
         "lr": "learning_rate", "batch_size": "batch", "rounds": "steps", "num_rounds": "steps", "max_steps": "steps",

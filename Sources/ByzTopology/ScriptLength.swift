@@ -28,7 +28,7 @@ package enum ScriptLength {
     do {
       let (steps, warnings) = try model.stepsAlone(of: worker.index, in: WorkloadRun(of: worker, in: topology))
       if model.isFlowerApp {
-        for warning in warnings { note("warning: \(warning.sanitized(atMost: 500))") }
+        Display.newLines(forWarnings: warnings).forEach(note)
         self = steps.map(Self.rounds) ?? .ownLoop
       } else {
         self =

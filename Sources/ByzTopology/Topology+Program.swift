@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzProtocol
 import ByzPython
 import ByzText
@@ -27,7 +28,7 @@ extension Topology {
       let app = client.map {
         FlowerContext(
           scripts: model.source.scripts, workers: quorums.workers.indexLimit, worker: $0.index,
-          randomStream: $0 == node ? $0.index : 0, serverMomentum: momentum ?? 0)
+          randomStream: $0 == node ? $0.index : 0, serverMomentum: momentum ?? 0, isWeighted: rule.isWeighted)
       }
       let path = node.map(hasData) == false ? nil : data ?? model.dataPath
       options.workspace = Workspace(data: path, maxMegabytes: launch.maxMegabytes, app: app)

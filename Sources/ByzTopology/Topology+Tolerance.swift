@@ -42,7 +42,7 @@ extension Topology {
     case .server:
       return quorums.hasServerMajority ? nil : "servers.byzantine: \(declared) needs \(3 * declared + 1) servers"
     case .worker:
-      if rule is Average { return "their momentums are only averaged" }
+      if rule is Average || rule.isWeighted { return "their momentums are only averaged" }
       let proven = guarantee(of: quorums.workers.count)
       return proven.lambda == nil && proven.kappa == nil ? "nothing is proven of this rule" : nil
     }

@@ -1,4 +1,5 @@
 import ByzAdversary
+import ByzAggregation
 import ByzProtocol
 import ByzSystem
 import ByzWorkload
@@ -26,6 +27,7 @@ extension WorkloadRun {
     balance = training.balance
     publicExamples = training.publicExamples
     examplesPerRound = training.examplesPerRound
+    isWeighted = topology.rule.isWeighted && training.privacy == nil && topology.quorums.workers.count > 1
     usesAllExamples = topology.faults[node]?.usesAllExamples ?? false
     targetedPoison = topology.targetedPoison
     // The result of a simulation must not depend on the speed of its host.

@@ -157,6 +157,8 @@ public struct WorkloadRun: Sendable {
   public var publicExamples: PublicExamples?
   /// See `TrainingParameters.examplesPerRound`.
   public var examplesPerRound: Int?
+  /// Whether the rule needs the worker's weight.
+  public var isWeighted = false
   /// Whether the worker gets all examples of its directory, whatever the partition is. Only for attackers.
   public var usesAllExamples = false
   /// The attack whose success an evaluator measures; nil for none.
@@ -247,6 +249,8 @@ public struct GradientSample: Sendable {
   public let loss: Double
   /// The number of the worker's own training examples; nil if that is unknown or private.
   public var trainingExamples: Int?
+  /// The worker's weight for `fedavg`; nil for `trainingExamples`, or 1 without them.
+  public var weight: Double?
   /// The number of the worker's examples that were skipped so far because they cannot be used.
   public let skippedExamples: Int
   /// Whether the worker's own training loop has ended early (`TrainingLoop.mayEndEarly`). The gradient is then NaN.
@@ -269,6 +273,11 @@ public struct GradientSample: Sendable {
     self.loss = loss
     self.skippedExamples = skippedExamples
     self.hasLeft = hasLeft
+  }
+
+  /// The answer to a machine's request for this gradient.
+  package func event(step: Int, draw: Int) -> Event {
+    .gradient(step: step, draw: draw, gradient, loss: loss, weight: Float(weight ?? Double(trainingExamples ?? 1)))
   }
 }
 

@@ -142,7 +142,7 @@ import Testing
     }
   }
 
-  @Test(arguments: AggregationRules.all.map(\.name).filter { $0 != "average" })
+  @Test(arguments: AggregationRules.all.map(\.name).filter { !["average", "fedavg"].contains($0) })
   func outliersHaveLittleEffect(name: String) throws {
     let rule = try AggregationRules.rule(AggregationSpecification(name))
     for seed in 0..<60 as Range<UInt64> {

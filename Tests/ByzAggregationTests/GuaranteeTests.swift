@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct GuaranteeTests {
   /// Rules without a guarantee for f > 0.
-  private static let unproven = ["average", "cge", "centered-clipping", "multi-bulyan"]
+  private static let unproven = ["average", "fedavg", "cge", "centered-clipping", "multi-bulyan"]
 
   private static var proven: [any AggregationRule] {
     AggregationRules.all.filter { !unproven.contains($0.name) }.compactMap { try? $0.make() }

@@ -15,7 +15,7 @@ import Testing
 
     mutating func handle(_ event: Event, at time: Duration) -> [Action] {
       if case .received(.done, _, _) = event { return [.finish] }
-      guard case .gradient(_, _, let model, _) = event else { return [] }
+      guard case .gradient(_, _, let model, _, _) = event else { return [] }
       return [.send(.vector(.model, step: 3, model), to: [.worker(0)])]
     }
   }

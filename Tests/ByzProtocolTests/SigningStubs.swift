@@ -36,7 +36,7 @@ struct StubMachine: TrainingMachine {
 
   mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     switch event {
-    case .gradient(let step, _, let vector, _):
+    case .gradient(let step, _, let vector, _, _):
       [.send(.vector(.momentum, step: step, vector), to: [.server(0), .server(1)])]
     case .convicted(let node): [.reject(from: node, .convicted)]
     default: []

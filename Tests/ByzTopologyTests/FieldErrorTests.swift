@@ -143,7 +143,7 @@ struct Mistake: CustomTestStringConvertible {
       14, "  aggregation: best",
       "training.aggregation: there is no rule 'best'; there are: guarded-mda, mda, median, trimmed-mean, "
         + "meamed, phocas, krum, "
-        + "multi-krum, bulyan, multi-bulyan, geometric-median, cge, centered-clipping, smea, caf, average"),
+        + "multi-krum, bulyan, multi-bulyan, geometric-median, cge, centered-clipping, smea, caf, average, fedavg"),
     Mistake(
       14, "  aggregation: {rule: mda, before: [nmn]}",
       "training.aggregation: there is no pre-aggregation 'nmn'; did you mean 'nnm'?"),

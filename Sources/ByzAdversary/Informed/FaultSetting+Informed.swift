@@ -44,7 +44,8 @@ extension FaultSetting {
       }
     }
     var attack = InformedAttack(
-      need: count.map { .any($0) }, zeroGradient: isSure ? faultPlan.forgeries.zeros(configuration.dimension) : nil,
+      need: count.map { .any($0) },
+      zeroGradient: isSure && !configuration.isWeighted ? faultPlan.forgeries.zeros(configuration.dimension) : nil,
       batches: integer("batches"), node: node, configuration: configuration
     ) { observed, state in
       let forgeries = shared(observed, &state)

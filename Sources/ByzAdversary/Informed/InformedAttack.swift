@@ -114,10 +114,10 @@ struct InformedAttack: Fault {
 
   mutating func intercept(_ event: Event) -> Interception {
     switch event {
-    case .gradient(_, let draw, let gradient, _) where draw > 0:
+    case .gradient(_, let draw, let gradient, _, _) where draw > 0:
       if let model { estimated.update(draw: draw, gradient: gradient, at: model) }
       return Interception()
-    case .gradient(_, _, let gradient, _) where ownWork != nil && gradient.isFinite:
+    case .gradient(_, _, let gradient, _, _) where ownWork != nil && gradient.isFinite:
       if case .computed(let momentum, _) = ownGradients {
         ownGradients = .computed(momentum: momentum, gradient: gradient)
       }

@@ -104,7 +104,8 @@ extension SplitView {
       let configuration = attack.setting.configuration
       if case .received(.vector(.momentum, _, let momentum), let sender, _) = event,
         let layer = attack.directions.layer,
-        attack.setting.faultPlan.faults[sender] == nil, momentum.count == configuration.dimension, momentum.isFinite
+        attack.setting.faultPlan.faults[sender] == nil, momentum.count == configuration.length(of: .momentum),
+        momentum.isFinite
       {
         samples.append(momentum)
         if samples.count == configuration.quorums.workers.quorum {

@@ -142,7 +142,7 @@ struct Scheduled: Fault {
     switch event {
     // An action that the fault has delayed still happens after `steps`.
     case .timer(.fault): return fault.intercept(event)
-    case .gradient(let step, _, _, _), .overheard(.vector(_, let step, _), _):
+    case .gradient(let step, _, _, _, _), .overheard(.vector(_, let step, _), _):
       return steps.contains(step) ? fault.intercept(event) : Interception(events: [event])
     case .start, .restored, .saved, .cannotSign, .received, .convicted, .reconnected, .left, .timer,
       .overheard:

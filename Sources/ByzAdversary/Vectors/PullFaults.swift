@@ -38,11 +38,11 @@ struct Drift: Fault {
     return served.joined(withLast: configuration.statistics, of: model)
   }
 
-  private func trained(_ vector: Vector) -> Vector { vector.dropLast(configuration.statistics) }
+  private func trained(_ vector: Vector) -> Vector { vector.part(configuration.trained) }
 
   mutating func intercept(_ event: Event) -> Interception {
     if case .received(.vector(.momentum, let step, let momentum), let worker, _) = event, momentum.isFinite,
-      momentum.count == configuration.dimension, !ignored.contains(worker)
+      momentum.count == configuration.length(of: .momentum), !ignored.contains(worker)
     {
       learn(trained(momentum), of: step, from: worker)
     }

@@ -22,19 +22,32 @@ extension ProtocolConfiguration {
   /// Whether momentums are quantized, and models travel as increments.
   public var isQuantized: Bool { training.precision != .float32 }
 
-  /// The format of the momentums and the increment of `step`; nil for floats. Statistics stay floats, since rounding
+  /// The format of the increment of `step`; nil for floats. Statistics stay floats, since rounding
   /// would undo the small changes of running means and counters.
   package func quantization(at step: Int) -> Quantization? {
     isQuantized ? Quantization(bits: training.precision.bits, step: step, exactCount: statistics) : nil
   }
 
-  /// The format in which a vector of `kind` travels; nil for floats.
+  /// The format in which a vector of `kind` travels; nil for floats. A momentum's weight stays a float, too.
   package func quantization(of kind: VectorKind, at step: Int) -> Quantization? {
-    kind == .momentum ? quantization(at: step) : nil
+    guard kind == .momentum, isQuantized else { return nil }
+    return Quantization(bits: training.precision.bits, step: step, exactCount: statistics + (isWeighted ? 1 : 0))
   }
 
-  /// The size of a momentum or an increment, in bytes.
-  public var momentumBytes: Int { quantization(at: 0)?.byteCount(elements: dimension) ?? 4 * dimension }
+  /// The vector in which a `momentum` of d elements travels.
+  package func encoding(_ momentum: Vector, weight: Float, at step: Int) -> Vector {
+    let whole = isWeighted ? momentum.joined(with: Vector([weight])) : momentum
+    return whole.quantized(as: quantization(of: .momentum, at: step))
+  }
+
+  /// The weight in a result of `encoding`.
+  package func weight(in momentum: Vector) -> Float { isWeighted ? momentum.suffix(1)[0] : 1 }
+
+  /// The size of a momentum, in bytes.
+  public var momentumBytes: Int { incrementBytes + (isWeighted ? 4 : 0) }
+
+  /// The size of an increment, or in a run without them that of a model.
+  package var incrementBytes: Int { quantization(at: 0)?.byteCount(elements: dimension) ?? 4 * dimension }
 
   /// The most increments that are smaller than a model together. A worker that is further behind gets the model.
   package var maxIncrementsInReply: Int { training.precision.vectorsPerModel - 1 }

@@ -41,8 +41,11 @@ public struct ProtocolConfiguration: Sendable {
   /// d: the number of parameters.
   public let dimension: Int
   /// How many of the last parameters are statistics of the model, such as running means. Servers take the
-  /// coordinate-wise median of the workers' statistics. Clipping, decay and the rule do not apply to them.
+  /// coordinate-wise median of the workers' statistics, or with `fedavg` their weighted average. Clipping, decay and
+  /// other rules do not apply to them.
   public let statistics: Int
+  /// Whether a momentum has one more element, the worker's weight. Its hash and signature so cover that weight.
+  package let isWeighted: Bool
   /// The run's seed, for randomized rules.
   public let seed: UInt64
   /// Who runs the workers' training loops.
@@ -71,10 +74,17 @@ public struct ProtocolConfiguration: Sendable {
     self.rule = rule
     self.dimension = dimension
     self.statistics = statistics
+    isWeighted = rule.isWeighted
     self.seed = seed
     self.loop = loop
     self.work = work ?? WorkSize(batch: training.batch, localSteps: training.localSteps)
   }
+
+  /// The number of elements of a vector of `kind`.
+  package func length(of kind: VectorKind) -> Int { kind == .momentum && isWeighted ? dimension + 1 : dimension }
+
+  /// Where the trained parameters are in any vector.
+  package var trained: Range<Int> { 0..<dimension - statistics }
 
   public var kind: ProtocolKind { settings.kind }
 
@@ -185,7 +195,7 @@ public struct ProtocolConfiguration: Sendable {
     if sender.role == .worker, receiver.role == .worker { return .unexpected }
     if let step = message.step, !(0..<steps(of: message)).contains(step) { return .outOfRange }
     switch message {
-    case .vector(_, _, let vector) where vector.count != dimension: return .wrongDimension
+    case .vector(let kind, _, let vector) where vector.count != length(of: kind): return .wrongDimension
     case .increment(_, let increment):
       return !isQuantized ? .unexpected : increment.count == dimension ? nil : .wrongDimension
     case .incrementRequest(let step, let base):
@@ -195,7 +205,7 @@ public struct ProtocolConfiguration: Sendable {
     case .ping, .pong: return agreesOnInputs ? nil : .unexpected
     case .input(let instance, let vector, let author):
       guard agreementParameters(of: instance) != nil, author.role == instance.kind.sender else { return .unexpected }
-      return vector.count == dimension ? nil : .wrongDimension
+      return vector.count == length(of: instance.kind) ? nil : .wrongDimension
     default: return nil
     }
   }

@@ -62,8 +62,8 @@ public enum Event: Sendable {
   case convicted(NodeID)
   /// The link to this peer was replaced. Earlier messages may be lost.
   case reconnected(NodeID)
-  /// The result of `computeGradient`, with the mean loss of the mini-batch.
-  case gradient(step: Int, draw: Int, Vector, loss: Double)
+  /// The result of `computeGradient`, with the mean loss of the mini-batch, and the worker's weight for `fedavg`.
+  case gradient(step: Int, draw: Int, Vector, loss: Double, weight: Float = 1)
   /// The worker's own training loop has ended. This event replaces the gradient of `step`.
   case left(step: Int)
   /// The time of a `schedule` action is over.
@@ -212,6 +212,8 @@ public enum Rejection: String, CaseIterable, Sendable {
   case wrongDimension
   /// The vector contains a NaN or an infinity.
   case nonFinite
+  /// The momentum has a negative weight. It still completes a quorum, with the weight 0.
+  case negativeWeight
   /// The vector is not the decided one that the receiver has requested.
   case wrongHash
   /// A server's increments do not lead to its model. An honest one can cause that if it differs from the others.

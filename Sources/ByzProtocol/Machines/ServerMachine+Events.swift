@@ -115,7 +115,9 @@ extension ServerMachine {
     case let rejection?:
       return [.reject(from: sender, rejection)]
     case nil:
-      return inputs.offer(momentum, of: step, by: sender, at: now) + serve(sender, whatFollows: step, isLate: false)
+      let counted = configuration.weight(in: momentum) < 0 ? [Action.reject(from: sender, .negativeWeight)] : []
+      return counted + inputs.offer(momentum, of: step, by: sender, at: now)
+        + serve(sender, whatFollows: step, isLate: false)
         + advance()
     }
   }

@@ -31,9 +31,9 @@ extension ServerMachine {
   /// Applies the rule to the trained parameters, and records whose momentums it has used.
   mutating func aggregate(_ received: StepInputs) -> Vector {
     let contributors = received.vectors.map(\.sender)
-    let vectors = received.vectors.map { $0.vector.dropLast(configuration.statistics) }
+    let vectors = received.vectors.map { $0.vector.part(configuration.trained) }
     let tolerated = configuration.quorums.tolerance(of: vectors.count, besides: received.convicted)
-    let context = configuration.aggregationContext(at: step, of: contributors)
+    let context = context(of: received)
     let aggregate = configuration.rule.aggregate(vectors, tolerating: tolerated, in: context, updating: &ruleMemory)
     let sample =
       Report.includesNoise(of: step + 1, in: configuration.training)
@@ -44,6 +44,12 @@ extension ServerMachine {
     aggregated = (contributors, selected, sample)
     inputs.finish(with: contributors, selected: selected, at: now)
     return aggregate.vector.decoded
+  }
+
+  private func context(of received: StepInputs) -> AggregationContext {
+    var context = configuration.aggregationContext(at: step, of: received.vectors.map(\.sender))
+    if configuration.isWeighted { context.weights = received.vectors.map { configuration.weight(in: $0.vector) } }
+    return context
   }
 
   /// The model plus `factor` times `direction`. In a quantized run, the server adds the rounded increment that workers
@@ -59,11 +65,14 @@ extension ServerMachine {
     return result
   }
 
-  /// Statistics of the model, such as running means, are the median of the workers'.
+  /// Statistics of the model, such as running means, are the median of the workers', or their weighted average.
   private func appendingStatistics(of received: StepInputs, to trained: Vector) -> Vector {
     guard configuration.statistics > 0 else { return trained }
-    let statistics = received.vectors.map { $0.vector.suffix(configuration.statistics) }
-    return trained.joined(with: coordinatewiseMedian(of: statistics))
+    let range = trained.count..<configuration.dimension
+    let statistics = received.vectors.map { $0.vector.part(range) }
+    guard configuration.isWeighted else { return trained.joined(with: coordinatewiseMedian(of: statistics)) }
+    let average = configuration.rule.aggregate(statistics, tolerating: 0, in: context(of: received))
+    return trained.joined(with: average.selected.isEmpty ? model.part(range) : average.vector)
   }
 
   func reportIfFew(_ momentums: StepInputs) -> [Action] {

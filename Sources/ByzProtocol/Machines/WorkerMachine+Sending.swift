@@ -51,18 +51,18 @@ extension WorkerMachine {
     vector: Vector, isFinite: Bool
   ) {
     let previous = estimator
-    let format = configuration.quantization(at: step)
     let momentum = estimator.update(gradient: gradient, at: parameters, share: work.share(of: configuration.work))
-      .quantized(as: format)
-    if momentum.isFinite { return (momentum.spilled, true) }
+    let sent = configuration.encoding(momentum, weight: weight, at: step)
+    if sent.isFinite { return (sent.spilled, true) }
     let statistics = configuration.statistics
-    var own = momentum.dropLast(statistics)
+    var own = sent.part(configuration.trained)
     if !own.isFinite {
       estimator = previous
-      own = momentums.newest?.vector.dropLast(statistics) ?? previous.state ?? Vector(repeating: 0, count: own.count)
+      let last = momentums.newest?.vector.part(configuration.trained)
+      own = last ?? previous.state ?? Vector(repeating: 0, count: own.count)
     }
     let source = momentum.suffix(statistics).isFinite ? momentum : parameters
-    return (own.joined(with: source.suffix(statistics)).quantized(as: format), false)
+    return (configuration.encoding(own.joined(with: source.suffix(statistics)), weight: weight, at: step), false)
   }
 
   /// Forwards the inputs of the last median to a server that may be lagging, if their step is at least `first`.

@@ -51,6 +51,8 @@ public struct WorkerMachine: TrainingMachine {
   /// The servers whose model was missing when the worker last waited for it.
   var absentees: Set<NodeID> = []
   var estimator: MomentumEstimator
+  /// What the worker reports with its momentum, if the rule has weights.
+  private(set) var weight: Float = 1
   var divergence: DivergenceDetector
   /// The saved checkpoints that are still ahead of the worker, kept because the servers may jump to their steps.
   var saved: [Checkpoint]
@@ -150,8 +152,10 @@ public struct WorkerMachine: TrainingMachine {
         return [.reject(from: sender, rejection)]
       }
       return receive(message, from: sender)
-    case (.computing(let candidate), .gradient(let estimated, draw: 0, let gradient, let loss))
+    case (.computing(let candidate), .gradient(let estimated, draw: 0, let gradient, let loss, let claimed))
     where estimated == candidate.step:
+      // The number of examples is private, too.
+      if configuration.training.privacy == nil { weight = claimed.isFinite ? max(0, claimed) : 0 }
       return judge(candidate, gradient: gradient, loss: loss)
     case (.collecting, .timer(.grace)):
       if case .timer(let timer) = event { wait.end(timer) }

@@ -263,6 +263,8 @@ extension Quorums {
     if kind == .synchronous { found += synchronyWarnings(settings) }
     if rule is Average {
       found.append("aggregation average tolerates no Byzantine worker: a single one decides the outcome")
+    } else if rule.isWeighted {
+      found.append("aggregation fedavg tolerates no Byzantine worker: any site with a worker controls the model")
     } else if isPlainAverage(rule) {
       found.append(
         "aggregation \(rule.specification) is a plain average, since workers.byzantine is 0: a single worker can "

@@ -31,7 +31,7 @@ struct PullFilters {
 
   private func previous(before step: Int) -> PreviousStep? { previous.flatMap { $0.step == step - 1 ? $0 : nil } }
 
-  private func trained(_ vector: Vector) -> Vector { vector.dropLast(configuration.statistics) }
+  private func trained(_ vector: Vector) -> Vector { vector.part(configuration.trained) }
 
   // MARK: Recording
 

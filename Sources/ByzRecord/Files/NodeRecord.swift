@@ -1,6 +1,7 @@
 import ByzMetrics
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzSystem
 import ByzTopology
 import ByzWorkload
@@ -12,7 +13,7 @@ package final class NodeRecord {
   private let id: NodeID
   private let topology: Topology
   private let directory: RunDirectory
-  /// Serializes access to `metrics`, `weights`, `deviations` and `suppressed`.
+  /// Serializes access to `metrics`, `weights`, `deviations`, `identical` and `suppressed`.
   private let queue: RecordQueue
   private let metrics: NodeMetrics
   private var validations: MetricsLog?
@@ -32,6 +33,7 @@ package final class NodeRecord {
   private var countedSteps: [String: Int] = [:]
   private var weights = WorkerWeights()
   private var deviations = WorkerDeviations()
+  private var identical = IdenticalUpdates()
   private var suppressed: SuppressedUpdates
   private var milestones: ArraySlice<Int>
   /// The last step whose update had few inputs.
@@ -270,6 +272,8 @@ package final class NodeRecord {
       weights.add(sample, from: workers)
       deviations.add(sample, from: workers)
       suppressed.add(sample)
+      // Only a program can give its workers the same batches.
+      if topology.model.python != nil { identical.add(sample, from: workers) }
     }
   }
 
@@ -387,6 +391,7 @@ package final class NodeRecord {
         summary.selected = shares(selections)
         summary.weights = weights.means
         summary.deviations = deviations.means
+        summary.identical = identical.workers
         summary.suppressed = suppressed.shares
       }
     }

@@ -17,6 +17,11 @@ extension Finding {
     case .suppressedTensor(let name, let discarded):
       return "the rule discarded \(percent(discarded)) of some workers' updates of \(name.sanitized), in coordinates "
         + "that few workers change"
+    case .identicalUpdates(let workers):
+      return "\(shortList(workers.map(\.description))) sent identical updates in most steps"
+    case .differingEvaluations(let metric, let round, let lowest, let highest):
+      return "evaluate_fn gave the workers different results: in round \(round), the \(metric.sanitized) was from "
+        + "\(readable(lowest)) to \(readable(highest))"
     case .lateWorker(let node, let arrived, let pace):
       return "\(node) arrived in time in \(percent(arrived)) of the steps\(pace.map { ": \($0.text)" } ?? "")"
     case .slowWorker(let node, let pace):

@@ -17,6 +17,10 @@ public enum Finding: Codable, Equatable, Sendable {
   case noFiniteLoss(data: Dataset, initial: Double)
   /// The rule discarded this share of some workers' updates of a tensor, in coordinates that few workers change.
   case suppressedTensor(name: String, discarded: Double)
+  /// Each of these workers mostly sent the same bits as another one.
+  case identicalUpdates(workers: [NodeID])
+  /// The `evaluate_fn` of a Flower app gave workers different results for the model of a round.
+  case differingEvaluations(metric: String, round: Int, lowest: Double, highest: Double)
   /// A worker arrived in time in a small share of the steps. It has a `pace` if it needs longer than the others.
   case lateWorker(node: NodeID, arrived: Double, pace: Pace?)
   /// A worker needs longer than the others, and the run waits for it.
@@ -51,7 +55,7 @@ public enum Finding: Codable, Equatable, Sendable {
   /// The node that stands out; nil for a finding about the model.
   package var node: NodeID? {
     switch self {
-    case .risenLoss, .noFiniteLoss, .suppressedTensor: nil
+    case .risenLoss, .noFiniteLoss, .suppressedTensor, .identicalUpdates, .differingEvaluations: nil
     case .lateWorker(let node, _, _), .slowWorker(let node, _), .lateAttacker(let node, _),
       .underusedWorker(let node, _, _), .distantServer(let node, _):
       node

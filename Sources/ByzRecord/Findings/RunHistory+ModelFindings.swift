@@ -21,7 +21,7 @@ private struct Losses {
 
 extension RunHistory {
   /// The findings about the model. More than half of the nodes that measure must share each, so Byzantine ones can
-  /// neither cause it nor prevent it.
+  /// neither cause it nor prevent it. The exception is a difference between workers, which any of them can cause.
   ///
   /// - Parameter servers: the summaries of the honest servers.
   func modelFindings(servers: [NodeSummary]) -> [Finding] {
@@ -32,7 +32,17 @@ extension RunHistory {
     }
     // With local layers, the servers have no complete model.
     let evaluated = topology.hasLocalLayers ? finding(in: validations, of: .validation) : finding(in: tests, of: .test)
-    return [evaluated, explodedTrainingLoss].compactMap(\.self) + suppressedTensors(at: servers)
+    let found = [evaluated, explodedTrainingLoss, identicalUpdates(at: servers), rounds.differingEvaluations]
+    return found.compactMap(\.self) + suppressedTensors(at: servers)
+  }
+
+  /// Injected attackers are left out, since they copy each other and honest workers.
+  private func identicalUpdates(at servers: [NodeSummary]) -> Finding? {
+    let named = servers.map { Set($0.identical ?? []) }
+    let workers = topology.quorums.workerIDs.filter { worker in
+      topology.faults[worker] == nil && 2 * named.count { $0.contains("\(worker)") } > servers.count
+    }
+    return workers.count > 1 ? .identicalUpdates(workers: workers) : nil
   }
 
   private func finding(in losses: [Losses], of data: Finding.Dataset) -> Finding? {

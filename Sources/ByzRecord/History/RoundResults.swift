@@ -70,6 +70,20 @@ package struct RoundResults: Sendable {
     }
   }
 
+  /// The last round in which the workers' accuracies or losses by `evaluate_fn` differ by more than 1 %, which rounding
+  /// does not explain. Other metrics may be times.
+  var differingEvaluations: Finding? {
+    for metric in ["accuracy", "loss"] {
+      for (round, values) in results.byStep({ $0.metrics[.central]?[metric] }).reversed() where round > 0 {
+        guard let lowest = values.min(), let highest = values.max(), (highest - lowest).isFinite,
+          highest - lowest > max(0.01 * abs(highest), 1e-6)
+        else { continue }
+        return .differingEvaluations(metric: metric, round: round, lowest: lowest, highest: highest)
+      }
+    }
+    return nil
+  }
+
   /// Those that most workers have reported last. A single one could invent any number of names.
   private func furtherMetrics(of kind: Curve.Kind) -> [String] {
     let names = results.compactMap { $0.values.max { $0.key < $1.key }?.value.metrics[kind]?.keys }

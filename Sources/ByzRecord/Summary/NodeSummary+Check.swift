@@ -50,6 +50,7 @@ extension NodeSummary {
       ("its shares", [selected ?? [:], arrived ?? [:], weights ?? [:]].allSatisfy { Self.areShares($0, of: ids) }),
       ("its deviations", (deviations ?? [:]).allSatisfy { ids.contains($0.key) && $0.value.isWithinBounds }),
       ("its suppressed tensors", Self.areShares(suppressed ?? [:], of: Set(topology.model.tensors.map(\.name)))),
+      ("its identical workers", ids.isSuperset(of: identical ?? [])),
       ("its momentums", momentums?.isPossible(in: topology.training.steps) ?? true),
       ("its agreements", agreement?.isPossible(in: topology) ?? true),
       ("its waits", (waited ?? [:]).allSatisfy { ids.contains($0.key) && 0...1e10 ~= $0.value }),

@@ -92,6 +92,8 @@ public struct NodeSummary: Codable, Sendable {
   /// Servers only, by tensor: the share of momentums that the rule discarded because few workers changed a coordinate,
   /// if it was large in most samples.
   public var suppressed: [String: Double]?
+  /// Servers only: the workers whose momentums mostly had the same bits as another worker's.
+  public var identical: [String]?
   /// Servers only: for each worker, the share of the steps in which the rule selected its momentum.
   public var selected: [String: Double]?
   /// For each peer, the share of the steps in which its vector was in the quorum that the node used.

@@ -3,8 +3,11 @@ extension WorstCases {
   public var page: String {
     let hasDelays = rules.contains { $0.worstWithDelays != nil }
     let delayed: Markup = hasDelays ? heatMap(titled: "Honest messages are delayed", delays: true) : ""
+    let price: Markup =
+      "<h2>\(Self.priceTitle)</h2>\(prices.map { price -> Markup in "<p>\(price.rule): \(price.text)</p>" })"
     let content: Markup = """
       <h1>\(headline)</h1>\(notes.prefix(1).map { note -> Markup in "<p><strong>\(note)</strong></p>" })
+      \(prices.isEmpty ? [] : [price])
       <div class="figures">\(heatMap(titled: "All momentums arrive", delays: false))\(delayed)</div>
       <p>\(heatScale.explanation) The worst case of each rule is bold. A cell has the result of the first \
       seed, and below it the mean if there are more. The recall of a class is the share of its test examples that \

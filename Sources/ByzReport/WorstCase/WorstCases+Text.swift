@@ -7,6 +7,7 @@ extension WorstCases {
   /// The worst cases of each rule with their commands, the recommendation, and what was not tried.
   public var text: String {
     var lines = [headline, ""]
+    if !prices.isEmpty { lines += [Self.priceTitle] + TextTable(prices.map { [$0.rule, $0.text] }).lines + [""] }
     for rule in rules {
       let findings = findings(of: rule)
       let table = TextTable(findings.map { [$0.label, $0.text] })
@@ -19,6 +20,16 @@ extension WorstCases {
     }
     lines += notes + ["report: \(report)"]
     return lines.map { "\($0.sanitized(atMost: 10_000))\n" }.joined()
+  }
+
+  static let priceTitle = "the price of the defence, without attackers"
+
+  /// The results without attack, of `fedavg` and of each rule; empty if the first is unknown.
+  var prices: [(rule: String, text: String)] {
+    guard let fedavg else { return [] }
+    let name = "fedavg"
+    let others = rules.filter { $0.rule != name }.compactMap { rule in rule.withoutAttack.map { (rule.rule, $0) } }
+    return ([(name, fedavg)] + others).map { ($0, text(of: $1, from: $1.seedsText)) }
   }
 
   var headline: String { "\(name) (simulated): \(metric.rawValue) when up to \(attackers) attack" }

@@ -126,6 +126,8 @@ public struct WorstCases: Encodable, Sendable {
   public let metric: Metric
   /// The names of the classes, in the order of their numbers; empty if the program does not name them.
   public let classes: [String]
+  /// The weighted average without attack, which shows what the rules cost; nil if its runs failed.
+  public let fedavg: Result?
   public let rules: [Rule]
   /// The rule with the best worst case where all honest momentums arrive, and those that are not clearly worse. Empty
   /// if the worst case of every rule diverged, or if a run failed, so that a worst case is unknown.
@@ -139,12 +141,13 @@ public struct WorstCases: Encodable, Sendable {
   public let report: String
 
   package init(
-    of topology: Topology, by metric: Metric, rules: [Rule], notApplicable: [Omission],
+    of topology: Topology, by metric: Metric, fedavg: Result? = nil, rules: [Rule], notApplicable: [Omission],
     failures: [String], report: String
   ) {
     name = topology.name
     classes = topology.classNames
     self.metric = metric
+    self.fedavg = fedavg
     self.rules = rules
     self.notApplicable = notApplicable
     self.failures = failures

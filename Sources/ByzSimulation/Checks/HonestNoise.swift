@@ -29,7 +29,7 @@ struct HonestNoise {
 
   mutating func note(_ event: TraceEvent) {
     switch event.what {
-    case .event(.gradient(let step, draw: 0, let gradient, _))
+    case .event(.gradient(let step, draw: 0, let gradient, _, _))
     where usesFirstGradient && Report.includesNoise(of: step + 1, in: training) && isHonest(event.node):
       guard steps[step + 1, default: Step()].haveComputed.insert(event.node).inserted else { return }
       steps[step + 1]?.gradients.add(gradient.part(trained))

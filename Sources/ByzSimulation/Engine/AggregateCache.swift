@@ -9,6 +9,7 @@ final class AggregateCache: AggregationRule {
     /// The identities of the inputs, and that of the memory before the aggregation.
     let inputs, memory: [UInt64]
     let senders: [Int]?
+    let weights: [Float]?
     let f: Int
     let seed: UInt64
   }
@@ -59,7 +60,9 @@ final class AggregateCache: AggregationRule {
     guard let before = memory.identity else {
       return rule.aggregate(inputs, tolerating: f, in: context, updating: &memory)
     }
-    let key = Key(inputs: inputs.map(\.identity), memory: before, senders: context.senders, f: f, seed: context.seed)
+    let key = Key(
+      inputs: inputs.map(\.identity), memory: before, senders: context.senders, weights: context.weights, f: f,
+      seed: context.seed)
     if let known = entries.withLock({ $0.first { $0.key == key } }) {
       memory = known.memory
       return known.aggregate

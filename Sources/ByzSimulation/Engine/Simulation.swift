@@ -280,7 +280,7 @@ public final class Simulation {
       let hasLeft = draw == 0 && (sample.hasLeft || step >= topology.schedule.leaves[roster.id(node)] ?? .max)
       if hasLeft { agreement?.promptWorkers.remove(roster.id(node)) }
       try feed(
-        hasLeft ? .left(step: step) : .gradient(step: step, draw: draw, sample.gradient, loss: sample.loss), to: node)
+        hasLeft ? .left(step: step) : sample.event(step: step, draw: draw), to: node)
     case .delivery(let delivery):
       try deliver(delivery)
     case .reconnection(let peer, let node):
@@ -331,7 +331,7 @@ public final class Simulation {
     guard nodes[node].condition == .running else { return }
     try trace(.event(event), at: node)
     let actions = nodes[node].machine.handle(event, at: now.sinceStart)
-    if case .gradient(let step, draw: 0, _, _) = event { checker.computed(step, by: node) }
+    if case .gradient(let step, draw: 0, _, _, _) = event { checker.computed(step, by: node) }
     if case .received(.resumption(let vote), let sender, _) = event { recovery.received(vote, from: sender, by: node) }
     if case .saved = event { recovery.follow(disk: nodes[node].disk.checkpoints.map(\.step), of: node, at: now) }
     let isRejected = actions.contains { if case .reject = $0 { true } else { false } }

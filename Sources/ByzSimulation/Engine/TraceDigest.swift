@@ -72,7 +72,7 @@ extension TraceDigest {
     case .event(.start): add(1)
     case .stopped: add(2)
     case .event(.received(let message, let sender, _)): add(3, message, sender)
-    case .event(.gradient(let step, let draw, _, _)):
+    case .event(.gradient(let step, let draw, _, _, _)):
       add(4)
       add(step)
       add(draw)

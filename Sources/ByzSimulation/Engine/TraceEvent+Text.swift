@@ -18,7 +18,7 @@ extension TraceEvent.What: CustomStringConvertible {
     case .event(.start): "starts"
     case .stopped: "crashes, and will restart"
     case .event(.received(let message, let sender, _)): "receives \(message.text) from \(sender)"
-    case .event(.gradient(let step, let draw, _, _)):
+    case .event(.gradient(let step, let draw, _, _, _)):
       "has computed the gradient of step \(step)" + (draw > 0 ? ", draw \(draw)" : "")
     case .event(.timer(.grace(let kind, let step))): "grace period for \(kind) \(step) ends"
     case .event(.timer(.retry(let kind, let step))): "retry timeout for \(kind) \(step)"

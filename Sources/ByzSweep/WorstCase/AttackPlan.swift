@@ -85,6 +85,7 @@ public struct AttackPlan {
     self.defences = defences
     self.attacks = attacks
     self.seeds = (0..<seeds).map { topology.seed + UInt64($0) }
+    if !defences.contains(baseline) { try add(Experiment(defence: baseline)) }
     var obstacle: String?
     for defence in defences {
       let honest = try add(Experiment(defence: defence))
@@ -107,6 +108,14 @@ public struct AttackPlan {
       throw Failure(description: "\(source.path): none of the attacks is applicable:\(reasons.joined())")
     }
     if let obstacle { omit("delays", because: obstacle) }
+  }
+
+  /// Its runs without attack show what the defences cost.
+  var baseline: Defence { defences.first { name(of: $0) == name(of: .fedavg) } ?? .fedavg }
+
+  /// The experiments without attack: those of the defences, and then that of the baseline.
+  var honestExperiments: [Experiment] {
+    (defences + (defences.contains(baseline) ? [] : [baseline])).map { Experiment(defence: $0) }
   }
 
   /// Whether a user's program can poison its examples for `attack`. Only a gradient shows that: a regression has no
@@ -203,7 +212,8 @@ public struct AttackPlan {
 
   func grid(showing metric: Grid.Metric?) -> Grid {
     let axes = [
-      ("rule", defences.map(name)), ("attack", ["none"] + attacks.map(\.name)), ("delays", ["no", "yes"]),
+      ("rule", honestExperiments.map { name(of: $0.defence) }), ("attack", ["none"] + attacks.map(\.name)),
+      ("delays", ["no", "yes"]),
       (Grid.seedName, seeds.map { "\($0)" }),
     ]
     return Grid(name: topology.name, topology: source.path, labelling: axes, metric: metric)

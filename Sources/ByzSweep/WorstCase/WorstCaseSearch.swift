@@ -71,7 +71,7 @@ public final class WorstCaseSearch {
     }
     let first = plan.seeds.prefix(1)
     let others = plan.seeds.dropFirst()
-    let honest = plan.seeds.flatMap { labels(of: plan.defences.map { Experiment(defence: $0) }, seeds: [$0]) }
+    let honest = plan.seeds.flatMap { labels(of: plan.honestExperiments, seeds: [$0]) }
     let timed = max(jobs, plan.defences.count)
     guard try run("without attack, to estimate the time", Array(honest.prefix(timed))) else { return false }
     try checkHonestRuns()
@@ -106,7 +106,7 @@ public final class WorstCaseSearch {
   }
 
   private func showEstimate() {
-    let total = plan.defences.reduce(0) { total, defence in
+    let total = plan.honestExperiments.map(\.defence).reduce(0) { total, defence in
       let attacks = plan.experiments.filter { $0.defence == defence && $0.attack != nil }
       let screened = [attacks.count { !$0.isDelayed }, attacks.count(where: \.isDelayed)]
       return screened.reduce(total + plan.seeds.count) {
@@ -180,7 +180,8 @@ extension WorstCaseSearch {
         attacks: results(plan.experiments.filter { $0.defence == defence && $0.attack != nil }))
     }
     return WorstCases(
-      of: plan.topology, by: metric, rules: rules,
+      of: plan.topology, by: metric, fedavg: result(of: Experiment(defence: plan.baseline), seeds: plan.seeds),
+      rules: rules,
       notApplicable: plan.omissions, failures: failures, report: RunDirectory.shown(reportPath))
   }
 }

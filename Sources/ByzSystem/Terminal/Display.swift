@@ -1,3 +1,4 @@
+import ByzText
 import Foundation
 import Synchronization
 
@@ -86,13 +87,20 @@ public final class Display {
     if Self.shownWarnings.withLock({ $0.insert(warning).inserted }) { show("warning: \(warning)") }
   }
 
+  /// A line for each of a program's untrusted `warnings` that this process has not shown yet. The caller shows them.
+  package static func newLines(forWarnings warnings: [String]) -> [String] {
+    warnings.map { $0.sanitized(atMost: 500) }.filter { text in shownWarnings.withLock { $0.insert(text).inserted } }
+      .map { "warning: \($0)" }
+  }
+
   /// Whether the reader of standard output has seen `warning`, since standard error goes to the same terminal or file.
+  /// A summary puts the names of nodes before their programs' warnings.
   package static func hasShownBesideOutput(_ warning: String) -> Bool {
     var output = stat()
     var errors = stat()
     guard fstat(STDOUT_FILENO, &output) == 0, fstat(STDERR_FILENO, &errors) == 0 else { return false }
     return (output.st_dev, output.st_ino) == (errors.st_dev, errors.st_ino)
-      && shownWarnings.withLock { $0.contains(warning) }
+      && shownWarnings.withLock { $0.contains { warning == $0 || warning.hasSuffix(": \($0)") } }
   }
 
   /// Ends the progress and leaves its one-line form.

@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzFields
 import ByzProtocol
 import ByzWorkload
@@ -121,6 +122,9 @@ extension Topology {
     self.initialModel = initialModel
     self.launch = launch
     self.runID = runID
+    if isApp, quorums.workers.byzantine == 0, training.section["aggregation"].value == nil {
+      rule = FederatedAveraging()
+    }
     leftToProgram = Set(ProgramDefault.allCases).filter { !tree.holds($0.rawValue.components(separatedBy: ".")[...]) }
     fitDefaultsToLength()
     self = computing(with: self.model(of: nil))

@@ -126,7 +126,8 @@ extension Topology {
         "The [aggregation rule](aggregation.md) by which a server combines the workers' momentums, such as "
           + "`median`. It is the defence against Byzantine workers. To prepare the momentums first, write `{rule: "
           + "trimmed-mean, before: [nnm]}`. For [your own rule](../guides/own-rules.md), write `{python: "
-          + "rules.py:name}`. All nodes must agree on it.",
+          + "rules.py:name}`. For a Flower app with `workers.byzantine: 0`, the default is `fedavg`. "
+          + "All nodes must agree on it.",
         defaultValue: "guarded-mda"))
   }
 

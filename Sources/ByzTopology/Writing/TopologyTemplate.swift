@@ -140,7 +140,8 @@ extension TopologyTemplate {
     let ofApp = """
         # One step for each round of the app. Before organisations compare their terms, write that number here.
         # steps: 10
-        aggregation: guarded-mda
+        # The default. With workers.byzantine: 0, it is fedavg.
+        # aggregation: guarded-mda
       """
     let ofOthers = """
         steps: 500

@@ -7,6 +7,7 @@ struct HostVectors {
   private let reader: SharedVectorReader?
   private var files: SharedFiles
   private let byteCounts: [Int]
+  private let dimension: Int
 
   /// - Parameter directory: where the slots are; nil if there are none.
   init(in directory: SharedDirectory?, _ codec: Codec) {
@@ -15,6 +16,7 @@ struct HostVectors {
     reader = directory.map { SharedVectorReader(in: $0, layout: layout) }
     files = SharedFiles(retaining: codec.retainedSteps)
     byteCounts = codec.vectorByteCounts
+    dimension = codec.dimension
   }
 
   /// What tells a node of this host where to copy the vector from; nil if it must go over the socket.
@@ -23,8 +25,9 @@ struct HostVectors {
     if VectorStore.takes(vector.storedBytes.count) {
       return vector.file.flatMap { files.reference(to: $0, of: step, in: index)?.bytes }
     }
-    // Slots have the size of floats.
-    return vector.quantization == nil ? writer?.reference(to: vector, of: step, in: index)?.bytes : nil
+    // Slots have the size of a model.
+    guard vector.quantization == nil, vector.count == dimension else { return nil }
+    return writer?.reference(to: vector, of: step, in: index)?.bytes
   }
 
   /// Lets vectors of any steps replace those that were sent.

@@ -49,7 +49,7 @@ public struct Codec: Sendable {
   var usesPieces: Bool { Pieces.areUsed(for: dimension) }
 
   /// The possible sizes of a vector on a link, in bytes.
-  var vectorByteCounts: [Int] { [4 * dimension, configuration.momentumBytes] }
+  var vectorByteCounts: [Int] { [4 * dimension, configuration.momentumBytes, configuration.incrementBytes] }
 
   /// How long a busy host may take to copy, write or hash a vector: at 10 MB/s.
   var handlingTime: Duration { .seconds(4 * Double(dimension) / 10e6) }
@@ -276,7 +276,7 @@ extension Codec {
       let step = try step(of: fields)
       guard let format = configuration.quantization(at: step) else { throw .kind(fields.kind.rawValue) }
       guard fields.elements == dimension else { throw .dimension(fields.elements) }
-      return .increment(step: step, try vector(in: payload, as: format, owner))
+      return .increment(step: step, try vector(in: payload, count: dimension, as: format, owner))
     case .incrementRequest:
       guard fields.elements < fields.step else { throw .step(fields.elements) }
       if let payload { throw .payloadLength(payload.count) }
@@ -296,7 +296,8 @@ extension Codec {
       let author = NodeID(instance.kind.sender, Int(UInt32(clamping: fields.elements)))
       guard configuration.quorums.contains(author) else { throw .sender }
       let format = configuration.quantization(of: instance.kind, at: instance.step)
-      return .input(instance, try vector(in: payload, as: format, owner), of: author)
+      let count = configuration.length(of: instance.kind)
+      return .input(instance, try vector(in: payload, count: count, as: format, owner), of: author)
     case .resumption:
       try requireNothing(in: fields, nil)
       guard let payload, let vote = ResumeVote(payload, steps: configuration.training.steps) else {
@@ -388,14 +389,15 @@ extension Codec {
     _ kind: VectorKind, _ fields: HeaderFields, _ payload: UnsafeRawBufferPointer?, _ owner: AnyObject
   ) throws(WireError) -> Message {
     let step = try step(of: fields)
-    guard fields.elements == UInt64(configuration.dimension) else { throw .dimension(fields.elements) }
-    return .vector(kind, step: step, try vector(in: payload, as: configuration.quantization(of: kind, at: step), owner))
+    let count = configuration.length(of: kind)
+    guard fields.elements == count else { throw .dimension(fields.elements) }
+    let format = configuration.quantization(of: kind, at: step)
+    return .vector(kind, step: step, try vector(in: payload, count: count, as: format, owner))
   }
 
   private func vector(
-    in payload: UnsafeRawBufferPointer?, as format: Quantization?, _ owner: AnyObject
+    in payload: UnsafeRawBufferPointer?, count: Int, as format: Quantization?, _ owner: AnyObject
   ) throws(WireError) -> Vector {
-    let count = configuration.dimension
     guard let payload, payload.count == format?.byteCount(elements: count) ?? 4 * count else {
       throw .payloadLength(payload?.count ?? 0)
     }

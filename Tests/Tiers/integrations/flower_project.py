@@ -16,7 +16,7 @@ HERE = Path(__file__).parent
 VERSION = tuple(map(int, flwr.__version__.split(".")[:2]))
 
 TRUSTED = """
-training: {aggregation: average}
+training: {aggregation: fedavg}
 servers: {count: 1, byzantine: 0}
 workers: {count: 3, byzantine: 0}
 """
@@ -34,11 +34,12 @@ class Project:
         text = f"model: {{flower: app{run_config}{model}}}\n{rest}"
         (self.path / "run.yaml").write_text(text)
 
-    def byzsgd(self, *arguments, status=0):
+    def byzsgd(self, *arguments, status=0, errors=subprocess.PIPE):
         """Returns all that the command prints."""
         environment = {**os.environ, "XDG_STATE_HOME": str(self.path / ".state")}
         command = [sys.executable, "-m", "byzsgd", *map(str, arguments)]
-        result = subprocess.run(command, cwd=self.path, env=environment, capture_output=True, text=True)
+        result = subprocess.run(command, cwd=self.path, env=environment, stdout=subprocess.PIPE, stderr=errors, text=True)
+        result.stderr = result.stderr or ""
         logs = "".join(path.read_text()[-1500:] for path in self.path.glob("run/nodes/*/log.txt"))
         assert result.returncode == status, result.stdout[-3000:] + result.stderr[-3000:] + logs
         if arguments[0] == "manifests":

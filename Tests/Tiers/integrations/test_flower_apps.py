@@ -13,6 +13,7 @@ import pytest
 import yaml
 from flower_project import HERE, TRUSTED, VERSION, Project, free_port
 
+from byzsgd import ProgramError
 from byzsgd._flower import arrays
 
 
@@ -38,9 +39,7 @@ def needs_strategy(name):
 )
 def test_plain_averaging_gives_the_model_of_flower(project, command, library, strategy):
     needs_strategy(strategy)
-    # Servers take the median of statistics, unless these count as trained.
-    roles = ", roles: {1.running_mean: trained, 1.running_var: trained}" * (library == "torch")
-    project.write(model=roles, library=library, strategy=strategy)
+    project.write(library=library, strategy=strategy)
     project.run(command)
     expected = project.model_of_flower(library=library, strategy=strategy)
     for worker in range(3):
@@ -156,7 +155,6 @@ def test_the_noise_of_a_mod_does_not_follow_from_the_seed(project):
         ({"strategy": "CentralPrivacy"}, "central differential privacy"),
         ({"quirk": "query"}, "sends query messages"),
         ({"quirk": "trees"}, "a model of floating-point arrays"),
-        ({"quirk": "normalised"}, "in model.roles, as in {1: statistic, 2: statistic}"),
         ({"round": 2}, "has no key 'round'; did you mean rounds?"),
         ({"rounds": 0}, "without a train message"),
     ],
@@ -169,6 +167,16 @@ def test_what_cannot_work_is_refused_before_the_run(project, config, sentence):
     assert sentence in printed
     assert "Traceback" not in printed
     assert not (project.path / "run").exists()
+
+
+def test_the_advised_roles_are_complete():
+    layer = [np.full((3, 2), -0.5), np.full(2, 0.9), np.full(2, -0.1), np.full(2, -0.2), np.full(2, 0.7)]
+    model = {str(position): array for position, array in enumerate(layer * 9)}
+    with pytest.raises(ProgramError) as refusal:
+        arrays.roles_of(model, {})
+    advised = yaml.load(str(refusal.value).rpartition("roles: ")[2], yaml.BaseLoader)
+    assert list(arrays.roles_of(model, advised).values()) == (["trained"] * 3 + ["statistic"] * 2) * 9
+    assert set(arrays.roles_of(model, {}, is_weighted=True).values()) == {"trained"}
 
 
 def test_the_advised_momentum_gives_the_model_of_fedavgm(project):
@@ -281,6 +289,7 @@ def test_attacks_are_compared_by_the_workers_evaluations(project):
         "all",
     )
     printed = project.byzsgd("attack", "run.yaml", *options, "--min-accuracy", "0.5", status=1)
+    assert re.search(r"without attackers\n +fedavg +0\.9.*\n +average +0\.9", printed)
     assert "average under reversed:scale=10: accuracy 0.1" in printed
 
 

@@ -18,6 +18,8 @@ from flwr.serverapp.strategy import FedAvg
 client, server = ClientApp(), ServerApp()
 ZERO = ArrayRecord([np.zeros(1)])
 change = 1.0
+spread = 0
+sizes = [5, 5, 5]
 multiprocessing.set_start_method("spawn")
 
 def value(arrays):
@@ -29,8 +31,9 @@ def personal(node):
 @client.train()
 def train(message, context):
     random.seed(), np.random.seed()
-    arrays = ArrayRecord([np.full(1, value(message.content["arrays"]) + change)])
-    metrics = MetricRecord({"num-examples": 5, "site": context.node_config["partition-id"]})
+    site = context.node_config["partition-id"]
+    arrays = ArrayRecord([np.full(1, value(message.content["arrays"]) + change + spread * site)])
+    metrics = MetricRecord({"num-examples": sizes[site], "site": site})
     return Message(RecordDict({"arrays": arrays, "metrics": metrics}), reply_to=message)
 
 @server.main()
@@ -51,8 +54,8 @@ def run(tmp_path):
     project.edit("pyproject.toml", "trial.client:app", "app:client")
     project.write()
 
-    def run(body, *options, status=0):
-        (tmp_path / "app/app.py").write_text(APP + textwrap.indent(textwrap.dedent(body), "    "))
+    def run(body, *options, status=0, constants=""):
+        (tmp_path / "app/app.py").write_text(APP + textwrap.indent(textwrap.dedent(body), "    ") + f"\n{constants}")
         printed = project.run("simulate", *options, status=status)
         return printed, [json.loads(path.read_text()) for path in sorted(tmp_path.glob("run/*/*/output/result.json"))]
 
@@ -65,7 +68,8 @@ def test_server_and_client_share_neither_globals_nor_generators(run):
         change = 100
         np.random.seed(4)
         model = value(start().arrays)
-        return model, np.random.rand() == np.random.RandomState(4).rand(), (random.random(), hash("a"))
+        is_unused = np.random.rand() == np.random.RandomState(4).rand()
+        return model, is_unused, (random.random(), hash("a"), np.random.default_rng().random())
     """)
     assert results == [[3, True, results[0][2]]] * 3
     assert "only one reply" not in printed
@@ -82,9 +86,51 @@ def test_a_strategy_sees_only_its_own_site_and_cannot_discard_the_global_model(r
         return value(start(Picky).arrays), [(grid.get_node_ids().index(node), site) for node, site in seen]
     """)
     assert results == [[3, [[site, site]]] for site in range(3)]
-    # Before the run, and in its summary.
+    # Before the run, and in its summary, which goes to another stream here.
     assert printed.count("Picky.aggregate_train will see only one reply") == 2
     assert "has discarded a round" in printed
+
+
+def test_a_strategy_that_only_saves_the_average_gets_no_warning(run):
+    printed, _ = run("""
+        class Saving(FedAvg):
+            def aggregate_train(self, number, replies):
+                return super().aggregate_train(number, replies=replies) if replies else (None, None)
+        start(lambda **options: Saving(train_metrics_aggr_fn=lambda *_: MetricRecord(), **options))
+    """)
+    assert "only one reply" not in printed
+
+
+def test_the_weights_are_the_apps_own(run):
+    body = "return value(start(lambda **options: FedAvg(weighted_by_key='site', **options), rounds=1).arrays)"
+    assert "only the rule fedavg has weights" in run(body, "--set", "training.aggregation=median", status=64)[0]
+    assert run(body, constants="spread = 3")[1] == [(1 * 4 + 2 * 7) / 3] * 3
+
+
+@pytest.mark.parametrize(
+    "rule, sizes, model, sentence",
+    [
+        ("fedavg", "[-5, 1, 2]", 6, "num-examples is negative"),
+        ("fedavg", "[float('nan'), 1e39, 2]", 7, "num-examples is not a finite"),
+        ("median", "[5, 0, 5]", 1, "num-examples is 0"),
+    ],
+)
+def test_a_site_without_a_usable_weight_sends_no_change(run, rule, sizes, model, sentence):
+    options = "--set", f"training.aggregation={rule}"
+    printed, results = run("return value(start(rounds=1).arrays)", *options, constants=f"spread = 3; sizes = {sizes}")
+    assert results == [model] * 3
+    assert sentence in printed
+
+
+def test_an_unweighted_mean_needs_the_rule_average(run):
+    body = """
+        class Equal(FedAvg):
+            def aggregate_train(self, number, replies):
+                return ArrayRecord([np.mean([[value(each.content["arrays"])] for each in replies], axis=0)]), None
+        start(Equal)
+    """
+    assert "training: {aggregation: average}" in run(body, status=64)[0]
+    run(body, "--set", "training.aggregation=average")
 
 
 def test_an_own_loop_needs_its_number_of_rounds(run):
@@ -108,10 +154,11 @@ def test_the_number_of_nodes_is_true(run):
     "body, status, sentence",
     [
         ("start(lambda **options: FedAvg(fraction_train=0.1, **options))", 0, "but here all workers train"),
-        ("start().train_metrics_clientapp[1]['site']", 0, "reads train_metrics_clientapp will see only one reply"),
         ("start(arrays=ArrayRecord([np.full(1, 1e9)]))", 1, "a run has 32-bit floats"),
         ("start(arrays=ArrayRecord({'0': Array('float64', (1,), 'numpy.ndarray', bytes(8))}))", 64, "Array(ndarray)"),
-        ("np.random.default_rng(), start()", 0, "a generator without a seed (app.py, line"),
+        ("start()", 0, "worker-2 sent identical updates"),
+        ("start(evaluate_fn=lambda *_: MetricRecord({'loss': ord(Path.cwd().parent.name[-1])}))", 0, "48.00 to 50.00"),
+        ("open('../data/table.csv')", 64, "The app runs in a copy of its directory"),
         ("grid.send_and_receive(map(personal, grid.get_node_ids()))", 64, "personalised models"),
         ("while len(grid.get_node_ids()) < 4: pass", 64, "at least 4 clients (a loop around grid.get_node_ids)"),
     ],

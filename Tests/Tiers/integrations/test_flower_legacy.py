@@ -1,9 +1,11 @@
 """Apps of Flower's legacy API: with a `pyproject.toml`, as a pair of scripts, and as a simulation."""
 
 import json
+import random
 import re
 import runpy
 import shlex
+import subprocess
 
 import flwr
 import numpy as np
@@ -166,13 +168,42 @@ def test_data_cannot_supply_a_script(project):
     assert "the app has no file parts/planted.py" in project.byzsgd("describe", "app/nothing/run.yaml", status=1)
 
 
-def test_a_seed_at_import_and_a_sampled_evaluation_are_named(project):
-    project.edit("parts/task.py", "TRUTH =", "np.random.seed(1)\nTRUTH =")
+def test_a_client_keeps_its_seeds_but_hides_the_noise_of_its_mod(project):
+    project.edit("parts/task.py", "TRUTH =", "import random\nrandom.seed(1)\nnp.random.seed(1)\nTRUTH =")
+    drawing = 'print(random.random(), np.random.rand(), file=open("drawn", "a"), flush=True)'
+    project.edit("parts/task.py", "assert not has_strategy", drawing)
+    project.edit("parts/task.py", "np.array(7)", "np.zeros(1)")
+    project.edit("parts/components.py", "from .task", "from flwr.client.mod import LocalDpMod\nfrom .task")
+    project.edit("parts/components.py", "to_client())", "to_client(), mods=[LocalDpMod(1, 1, 10, 0.1)])")
+    project.write(TRUSTED.replace("count: 3", "count: 1"))
+    project.run("launch")
+    project.run("launch", directory="again")
+    python = random.Random(1)
+    expected = [[python.random(), number] for number in np.random.RandomState(1).rand(3)]
+    assert np.loadtxt(project.output() / "drawn").tolist() == expected
+    assert (project.model()["weight"] != np.load(project.output(directory="again") / "final.npz")["weight"]).all()
+
+
+def test_scripts_share_no_library_and_load_no_other(project):
+    (project.path / "app/tensorflow.py").write_text("raise SystemExit('TensorFlow was loaded')")
+    project.edit("parts/task.py", "TRUTH =", "assert not hasattr(os, 'is_taken')\nos.is_taken = True\nTRUTH =")
+    project.write(model=PAIR)
+    assert "the app's number of rounds is 3" in project.byzsgd("describe", "run.yaml")
+
+
+def test_a_killed_client_is_started_again(project, weight_of_flower):
+    project.edit("parts/task.py", "int(node)", "os.getpid()")
+    nodes = "nodes: [{id: worker-0}, {id: worker-1, arguments: [--deadly-round, 2]}, {id: worker-2}]"
+    project.write(TRUSTED.replace("count: 3", nodes), model=PAIR)
+    project.run("launch")
+    assert (project.output(1) / "killed").exists()
+    np.testing.assert_allclose(project.model(1)["weight"], weight_of_flower, rtol=0, atol=1e-5)
+
+
+def test_a_warning_reaches_a_terminal_once(project):
     project.edit("parts/task.py", "evaluate_fn=evaluate", "fraction_evaluate=0.5")
     project.write()
-    printed = project.byzsgd("describe", "run.yaml")
-    assert "task.py sets a seed when it is imported" in printed
-    assert "here all workers evaluate" in printed
+    assert project.byzsgd("simulate", "run.yaml", errors=subprocess.STDOUT).count("leaves some clients out") == 1
 
 
 def test_another_number_of_simulated_clients_is_named(project):
@@ -192,6 +223,9 @@ OWN_SERVER = "server=type('Own', (flwr.server.Server,), {})(client_manager=None)
         ("server.py", "history =", "for _ in 1, 2: history =", "starts Flower more than once"),
         ("server.py", "os.mkdir", "sys.exit()\nos.mkdir", "without calling start_server"),
         ("server.py", "os.mkdir", "flwr.server.workflow.DefaultWorkflow()(0, 0)\nos.mkdir", "secure aggregation"),
+        ("server.py", "flwr.server.ServerConfig", "dict", "ServerConfig(num_rounds=...), and not a dict"),
+        ("parts/task.py", "evaluate_fn=", "eval_fn=", "another version of Flower"),
+        ("client.py", "import signal", "try: {}['cause']\nexcept KeyError: exit(1)", "KeyError: 'cause'"),
         ("client.py", "import signal", "from flwr.common import Weights", "another version of Flower"),
         ("client.py", "start_numpy_client(", "dict(", "without calling start_client"),
         ("parts/task.py", "import FedAvg", "import FedMedian as FedAvg", "the strategy changes the average"),

@@ -9,7 +9,7 @@ Each worker runs both the app's server and its client, and a round of the app is
 
 So schedules and saving remain the app's. The run's servers execute the app only until it shows its initial model.
 
-`project.py` and `scripts.py` load the two forms of an app, and `isolation.py` keeps its client apart from its server.
+`project.py` and `scripts.py` load the two forms of an app, and `process.py` gives its client another process.
 `observation.py` and `legacy.py` follow the strategies of Flower's two APIs. All their messages reach `site.py`, and
 `rounds.py` answers them. Nothing here needs PyTorch.
 """

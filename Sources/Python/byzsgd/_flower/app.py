@@ -3,15 +3,10 @@
 from __future__ import annotations
 
 import abc
-from collections.abc import Callable
-from typing import TypeVar
+from typing import Any
 
-from flwr.clientapp import ClientApp
-
-from .isolation import ClientGlobals
+from .process import Service
 from .settings import Settings
-
-Result = TypeVar("Result")
 
 
 class App(abc.ABC):
@@ -21,11 +16,11 @@ class App(abc.ABC):
         self.settings = settings
         self.run_config = settings.run_config
         self.node_config = settings.node_config
-        self._client_globals = ClientGlobals(settings)
 
     @abc.abstractmethod
-    def with_client(self, function: Callable[[ClientApp], Result]) -> Result:
-        """Calls `function` with the client, as if in the client's own process."""
+    def run_client(self, service: Service) -> None:
+        """Runs in the client's process, and must call `service.serve`."""
 
-    def end_client(self) -> None:  # noqa: B027 (only a script has something to do)
-        """Lets the client do what follows the last round."""
+    def client_source(self) -> Any:
+        """What the client's process needs from the server's in order to make the client."""
+        return None

@@ -60,9 +60,10 @@ class Layout:
     Args:
         initial: The arrays of that message.
         patterns: The roles that the topology names, by patterns of names. The last one that matches counts.
+        is_weighted: Whether the rule averages statistics like all other arrays, so that none need be known.
     """
 
-    def __init__(self, initial: Arrays, patterns: Mapping[str, str]) -> None:
+    def __init__(self, initial: Arrays, patterns: Mapping[str, str], is_weighted: bool) -> None:
         for name, array in initial.items():
             if array.dtype.kind not in "biuf" or not np.isfinite(array).all():
                 raise UnsupportedError(f"the initial array {name!r} must have finite real numbers: keep it out of them")
@@ -71,7 +72,7 @@ class Layout:
         self._shapes = {name: array.shape for name, array in initial.items()}
         self._types = {name: array.dtype for name, array in initial.items()}
         # A vector has no empty parts.
-        roles = {name: role for name, role in roles_of(initial, patterns).items() if initial[name].size}
+        roles = {name: role for name, role in roles_of(initial, patterns, is_weighted).items() if initial[name].size}
         self.trained = [name for name, role in roles.items() if role == TRAINED]
         self._measured = [name for name, role in roles.items() if role != TRAINED]
         if not any(initial[name].dtype.kind == "f" for name in self.trained):
@@ -150,7 +151,7 @@ def is_rounded_away(values: NDArray[Any], changes: NDArray[Any]) -> bool:
     return bool((np.abs(values - values.astype(np.float32)) > np.maximum(0.01 * np.abs(changes), 1e-5)).any())
 
 
-def roles_of(arrays: Arrays, patterns: Mapping[str, str]) -> dict[str, str]:
+def roles_of(arrays: Arrays, patterns: Mapping[str, str], is_weighted: bool = False) -> dict[str, str]:
     """The role of each array: the one that the topology names, or else the one that follows from its name and type."""
     roles = assigned({name: array.dtype.kind != "f" for name, array in arrays.items()}, None)
     normalisations = batch_normalisations(arrays)
@@ -167,12 +168,12 @@ def roles_of(arrays: Arrays, patterns: Mapping[str, str]) -> dict[str, str]:
     explained = {name for layer in normalisations for name in layer}
     suspects = possible_statistics(arrays)
     undecided = [name for pair in zip(suspects[::2], suspects[1::2]) if pair[1] not in explained for name in pair]
-    if undecided and not patterns:
-        example = ", ".join(f"{name}: {STATISTIC}" for name in undecided[-2:])
+    if undecided and not patterns and not is_weighted:
+        line = ", ".join(f"{name}: {STATISTIC}" for name in dict.fromkeys(undecided))
         raise ProgramError(
             f"the arrays have no names, and {some(undecided)} may be means and variances of a normalisation, which an "
-            f"attacker can ruin unless they get medians: name all such arrays in model.roles, as in {{{example}}}, or "
-            f"write {{'*': {TRAINED}}} if there are none"
+            f"attacker can ruin unless they get medians. If there are none, set model.roles to {{'*': {TRAINED}}}. "
+            f"Otherwise give all that are in doubt medians, by adding this to model: roles: {{{line}}}"
         )
     return roles
 

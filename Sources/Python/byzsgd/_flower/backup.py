@@ -14,7 +14,8 @@ from .._node.workspace import MODULE_SUFFIXES
 class Backup:
     """Copies of the files in the current directory. They outlast a process that is killed before `restore`."""
 
-    def __init__(self) -> None:
+    def __init__(self, processes: list[int]) -> None:
+        self._processes = processes
         self._working = Path.cwd()
         # With the inode, a received run directory supplies none.
         self._copies = self._working / f".backup-{self._working.stat().st_ino}"
@@ -38,7 +39,7 @@ class Backup:
         """Puts the copies back, if there are any. Files that the app keeps open, such as logs, stay as they are."""
         if not self._copies.exists():
             return
-        open_files = {os.path.realpath(path) for path in Path("/proc/self/fd").iterdir()}
+        open_files = {os.path.realpath(path) for pid in self._processes for path in Path(f"/proc/{pid}/fd").glob("*")}
         for name in set(plain_files(self._copies)) & set(plain_files(self._working)):
             if str(self._working / name) not in open_files:
                 (self._copies / name).replace(self._working / name)

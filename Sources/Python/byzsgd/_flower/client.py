@@ -1,11 +1,7 @@
-"""A site's client, with its state and its random numbers."""
+"""A site's client, as the process of the app's server sees it."""
 
 from __future__ import annotations
 
-import contextlib
-import copy
-import secrets
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -14,18 +10,17 @@ from flwr.app import Context, Error, Message, MetricRecord, RecordDict
 from flwr.common import serde
 from flwr.proto.recorddict_pb2 import RecordDict as StoredRecords
 
-from .._errors import ProgramError, UnsupportedError, annotate, log, warn
+from .._errors import ProgramError, UnsupportedError, log, warn
 from .._files import open_within
-from .._node.bridge import Bridge
 from .._node.messages import GradientRequest
 from .._node.metrics import measurement
 from .._node.state_files import save_state, saved_states
 from .app import App
 from .arrays import Arrays, only_arrays, record_of, with_arrays
 from .grid import RUN_ID, node_id
-from .isolation import seed_libraries
-from .metrics import count_as_one, count_examples, loss_observer, validation_in
 from .node import Node
+from .output import ClientError
+from .process import Answer, Call, ClientProcess
 
 # The file of an app that replaces the result of its client's `get_parameters`.
 INITIAL_PARAMETERS = "initial_parameters.npz"
@@ -38,8 +33,9 @@ REPLY_PREFIX = "byzsgd.reply."
 class Client:
     """Calls an app's client for one worker."""
 
-    def __init__(self, app: App) -> None:
+    def __init__(self, app: App, process: ClientProcess) -> None:
         self._app = app
+        self._process = process
         self._node_id = node_id(app.settings.worker)
         # Flower's own simulation has these two.
         self._share = {"partition-id": app.settings.worker, "num-partitions": app.settings.workers}
@@ -49,14 +45,10 @@ class Client:
         self._last_reply = RecordDict()
         # Why that reply has no metrics; None if it has them.
         self.training_error: Exception | None = None
-        # The step of the last call, and how many calls it has had before.
-        self._step = 0
-        self._calls = 0
 
     def begin(self, first: GradientRequest) -> None:
         """Loads the state for the worker's first request."""
         self._share = {"partition-id": first.worker.index, "num-partitions": first.worker.count}
-        self._step = first.step
         # The further rounds of an attack have no state that matters.
         self._directory = None if first.draw else first.state
         self._state = self._read_state(first.step)
@@ -74,15 +66,16 @@ class Client:
             with np.load(stored) as file:
                 return {str(position): array for position, array in enumerate(file.values())}
         try:
-            reply, _ = self._call(Message(content, self._node_id, "get_parameters"), None, keeps_state=False)
-        except OSError as error:
-            annotate(
-                error,
-                "The files in --data, data.path or a worker's data appear directly in the app's working directory. "
-                "Without initial_parameters, servers make a client, too. If they lack its data, use byzsgd try, and "
-                f"copy {INITIAL_PARAMETERS} from its files into the app",
-            )
-            raise
+            reply = self._call(Message(content, self._node_id, "get_parameters"), None, keeps_state=False).reply
+        except ClientError as error:
+            if not error.is_os_error:
+                raise
+            raise ClientError(
+                f"{error}. The files in --data, data.path or a worker's data appear directly in the app's working "
+                "directory. Without initial_parameters, servers make a client, too. If they lack its data, use byzsgd "
+                f"try, and copy {INITIAL_PARAMETERS} from its files into the app",
+                error.traceback,
+            ) from None
         if isinstance(reply, Error):
             raise UnsupportedError(f"the strategy needs initial_parameters, since the client has none: {reply.reason}")
         arrays = only_arrays(reply, "client")
@@ -92,15 +85,16 @@ class Client:
 
     def train(self, message: Message, model: Arrays, node: Node, keeps_state: bool = True) -> tuple[RecordDict, Arrays]:
         """Trains from `model`, and returns the reply without its arrays, and these."""
-        reply, _ = self._call(self._addressed(message, with_arrays(message.content, model)), node.request, keeps_state)
+        addressed = self._addressed(message, with_arrays(message.content, model))
+        reply = self._call(addressed, node.request, keeps_state).reply
         if isinstance(reply, Error):
             raise ProgramError(f"the client has answered a train message with an error: {reply.reason}")
         arrays = only_arrays(reply, "client")
         node.layout.check(arrays, "client")
         node.layout.check_integers(arrays)
-        self._last_reply = count_as_one(with_arrays(reply, {}))
+        self._last_reply = with_arrays(reply, {})
         self.training_error = None
-        return with_arrays(reply, {}), arrays
+        return self._last_reply, arrays
 
     def last_reply(self, message: Message, node: Node) -> RecordDict:
         """The last reply to a train message, without arrays.
@@ -115,7 +109,7 @@ class Client:
             raise
         except Exception as error:
             self.training_error = error
-            log(f"a round without training has no metrics, since the client fails: {error!r}")
+            log(f"a round without training has no metrics, since the client fails: {error}")
             (key,) = message.content.array_records
             self._last_reply = RecordDict({key: record_of({}), "metrics": MetricRecord({"num-examples": 1})})
         return self._last_reply
@@ -132,51 +126,30 @@ class Client:
 
         As in Flower, an error ends nothing. A missed round leaves no trace in the state.
         """
-        content = copy.deepcopy(message.content) if model is None else with_arrays(message.content, model)
+        content = message.content if model is None else with_arrays(message.content, model)
         try:
-            reply, observer = self._call(self._addressed(message, content), request, not is_missed, loss_observer)
-        except Exception as exception:
-            reply = Error(code=0, reason=Bridge.open().explain(exception))
-        if isinstance(reply, Error):
-            warn(f"the client has not evaluated the model: {reply.reason}")
+            answer = self._call(self._addressed(message, content), request, keeps_state=not is_missed)
+        except ClientError as error:
+            log(error.traceback.rstrip())
+            answer = Answer(Error(code=0, reason=str(error)), self._state)
+        if isinstance(answer.reply, Error):
+            warn(f"the client has not evaluated the model: {answer.reply.reason}")
             # An empty result, so that the site does not drop out of a comparison unnoticed.
-            return reply, measurement(None)
-        return reply, None if count_examples(reply) == 0 else validation_in(reply, observer)
+            return answer.reply, measurement(None)
+        return answer.reply, answer.validation
 
     def _addressed(self, message: Message, content: RecordDict) -> Message:
         return Message(content, self._node_id, message.metadata.message_type, group_id=message.metadata.group_id)
 
-    def _call(
-        self,
-        message: Message,
-        request: GradientRequest | None,
-        keeps_state: bool,
-        make_observer: Callable[[], Any] = contextlib.nullcontext,
-    ) -> tuple[RecordDict | Error, Any]:
-        """Returns the client's reply, and the observer, which is a context around the call."""
-        state = self._state if keeps_state else copy.deepcopy(self._state)
-        context = Context(RUN_ID, self._node_id, self._share | self._app.node_config, state, dict(self._app.run_config))
-
-        def call(client_app: Any) -> tuple[Any, Any]:
-            if request:
-                self._seed(request)
-            with make_observer() as observer:
-                return client_app(message, context), observer
-
-        reply, observer = self._app.with_client(call)
-        if not isinstance(reply, Message):
-            raise ProgramError(f"the ClientApp must return a Message, not {type(reply).__name__}")
+    def _call(self, message: Message, request: GradientRequest | None, keeps_state: bool) -> Answer:
+        context = Context(RUN_ID, self._node_id, self._share | self._app.node_config, self._state, self._app.run_config)
+        key = None
+        if request and request.reproducible:
+            key = request.worker.seed, request.worker.index, request.step, request.draw
+        answer = self._process.call(Call(message, context, self._app.client_source(), key))
         if keeps_state:
-            self._state = context.state
-        return error_in(reply) or reply.content, observer
-
-    def _seed(self, request: GradientRequest) -> None:
-        """The ServerApp draws from the run's seed. A server that can repeat a mod's noise would subtract it."""
-        self._calls = self._calls + 1 if request.step == self._step else 0
-        self._step = request.step
-        known = request.worker.seed, request.worker.index, request.step, request.draw, self._calls
-        key = known if request.reproducible else secrets.randbits(256)
-        seed_libraries(key)
+            self._state = answer.state
+        return answer
 
     def _write_state(self, file: BinaryIO) -> None:
         reply = {REPLY_PREFIX + key: record for key, record in self._last_reply.items()}
@@ -193,13 +166,3 @@ class Client:
             except Exception as error:  # A damaged file can fail in any way.
                 warn(f"cannot read context.state from {self._directory}/{name}, so an older one is used: {error}")
         return RecordDict()
-
-
-def error_in(reply: Message) -> Error | None:
-    """A legacy client states an error, such as a missing method, as a status."""
-    if reply.has_error():
-        return reply.error
-    for result in "fitres", "evaluateres", "getparametersres":
-        if (status := reply.content.get(f"{result}.status")) and status["code"]:
-            return Error(status["code"], status["message"])
-    return None

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import sys
 import time
 from collections.abc import Callable, Iterable
 from types import SimpleNamespace
@@ -18,14 +17,23 @@ RUN_ID = 1
 # Flower's server has this id.
 SERVER_ID = 1
 MAX_NODES = 4096
-# An app waits for more nodes if it asks for them so often and so long without sending a message.
-WAITING_CALLS = 8
-WAITING_SECONDS = 7
+# An app waits for more nodes if it asks for them in so many different seconds without sending a message.
+WAITING_SECONDS = 8
 
 
 def node_id(worker: int) -> int:
     """The id that Flower's messages have for the worker with this index."""
     return SERVER_ID + 1 + worker
+
+
+def set_identity() -> None:
+    """Newer versions refuse to make a message without these ids, and have no public way to set them."""
+    with contextlib.suppress(ImportError):
+        from flwr.supercore.task_identity import TaskIdentity
+
+        TaskIdentity.task_id = 1
+        TaskIdentity.run_id = RUN_ID
+        TaskIdentity.node_id = SERVER_ID
 
 
 class SiteGrid(Grid):
@@ -39,15 +47,8 @@ class SiteGrid(Grid):
         self.count = max(workers, 2)
         self._workers = workers
         self._exchange = exchange
-        # How often each line of code has asked for the nodes since the last message, and since when.
-        self._calls: dict[object, tuple[int, float]] = {}
-        # Newer versions refuse to make a message without these, and have no public way to set them.
-        with contextlib.suppress(ImportError):
-            from flwr.supercore.task_identity import TaskIdentity
-
-            TaskIdentity.task_id = 1
-            TaskIdentity.run_id = RUN_ID
-            TaskIdentity.node_id = SERVER_ID
+        # The seconds in which the app has asked for the nodes since the last message.
+        self._calls: set[int] = set()
 
     def require(self, count: int, origin: str) -> None:
         """Refuses an app that would wait in vain for `count` nodes. `origin` is the setting that asks for them."""
@@ -59,11 +60,8 @@ class SiteGrid(Grid):
         self.count = max(self.count, count)
 
     def get_node_ids(self) -> list[int]:
-        caller = sys._getframe(1)
-        line = caller.f_code, caller.f_lineno
-        calls, start = self._calls.get(line, (0, time.monotonic()))
-        self._calls[line] = calls + 1, start
-        if calls >= WAITING_CALLS and time.monotonic() - start > WAITING_SECONDS:
+        self._calls.add(int(time.monotonic()))
+        if len(self._calls) > WAITING_SECONDS:
             self.require(self.count + 1, "a loop around grid.get_node_ids")
         return [node_id(index) for index in range(self.count)]
 

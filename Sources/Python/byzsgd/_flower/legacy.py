@@ -19,7 +19,7 @@ from flwr.serverapp import ServerApp
 
 from .grid import node_id
 from .observation import ObservedStrategy
-from .output import refuse
+from .output import of_other_version, refuse
 from .site import Site
 
 try:
@@ -43,6 +43,8 @@ def run_server(
     site: Site, server: Any = None, config: Any = None, strategy: Any = None, client_manager: Any = None, **_: Any
 ) -> Any:
     """Runs all rounds, and returns Flower's `History`. The options are those of `start_server`."""
+    if isinstance(config, dict):
+        refuse(of_other_version("config must be flwr.server.ServerConfig(num_rounds=...), and not a dict"))
     if server is None:
         server = Server(
             client_manager=SimpleClientManager() if client_manager is None else client_manager, strategy=strategy
@@ -110,7 +112,7 @@ class SiteServer(Server):
             return None
         replies = self._exchange(instructions, compat.fitins_to_recorddict, "train", server_round)
         results = [(proxy, fit_result(content)) for proxy, content in replies]
-        parameters, metrics = self.strategy.aggregate_fit(server_round, results, [])
+        parameters, metrics = self.strategy.aggregate_fit(server_round, self._site.watched(results), [])
         arrays = self._site.checked_aggregate(parameters and compat.parameters_to_arrayrecord(parameters, True))
         return compat.arrayrecord_to_parameters(arrays, keep_input=True), metrics, (results, [])
 

@@ -53,12 +53,25 @@ def count_examples(content: RecordDict) -> int | None:
     return int(count) if count is not None and 0 <= count < 2**48 else None
 
 
-def count_as_one(content: RecordDict) -> RecordDict:
-    """Gives a reply without examples one, since a strategy divides by their number."""
+def counts_examples(name: str) -> bool:
+    return bool(re.fullmatch(EXAMPLES_NAMES[0], name.lower()))
+
+
+def weight_in(content: RecordDict, key: str | None) -> float | None:
+    """The number in the metric `key`, or without a key that of the examples; None if the reply has none."""
+    value = metrics_in(content).get(key) if key else take(metrics_in(content), EXAMPLES_NAMES)
+    return None if isinstance(value, list) else value
+
+
+def is_usable(weight: float) -> bool:
+    """Whether a weight is positive and finite, also as a 32-bit float."""
+    return 1e-45 <= weight <= 3.4e38
+
+
+def set_weight(content: RecordDict, key: str | None, weight: int) -> None:
     for record in content.metric_records.values():
-        for name in [name for name in record if re.fullmatch(EXAMPLES_NAMES[0], name.lower()) and record[name] == 0]:
-            record[name] = 1
-    return content
+        for name in [key] if key else list(filter(counts_examples, record)):
+            record[name] = weight
 
 
 def training_loss(content: RecordDict) -> float | None:

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from typing import NoReturn
 
-from .._errors import ProgramError, warnings
+from .._errors import ProgramError
 from .._node.bridge import Bridge
-from .._node.messages import EvaluationRequest
-from .._node.metrics import measurement
+from .._node.messages import GradientRequest
 from .arrays import Arrays, Layout
 
 
@@ -27,10 +26,8 @@ class Node:
 
     def advance(self) -> None:
         """Waits for the next request."""
-        while isinstance(request := next(self._requests), EvaluationRequest):
-            # Only workers come to the app's evaluations, and they have the same warnings.
-            warnings.clear()
-            self.bridge.answer_evaluation(measurement(None))
+        request = next(self._requests)
+        assert isinstance(request, GradientRequest)
         if request.poison:
             raise ProgramError(f"the fault {request.poison.kind} needs the examples, which only the app knows")
         self.request = request

@@ -43,7 +43,7 @@ class ObservedStrategy:
 
     def aggregate_train(self, server_round: int, replies: Any) -> Any:
         has_replies = bool(replies)
-        arrays, metrics = self._strategy.aggregate_train(server_round, replies)
+        arrays, metrics = self._strategy.aggregate_train(server_round, self._site.watched(replies))
         return self._site.checked_aggregate(arrays) if has_replies else arrays, metrics
 
     def evaluate(self, server_round: int, parameters: Any) -> Any:

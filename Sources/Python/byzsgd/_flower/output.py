@@ -4,17 +4,34 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import NoReturn
 
 import flwr
 
-from .._errors import UnsupportedError
+from .._errors import ProgramError, UnsupportedError, annotate
 from .._node.bridge import Bridge, NodeGone
 from .._versions import SUPPORTED
 
 _NODE_OUTPUT = os.dup(2)
+# What Python says about the arguments that Flower 1.0 has changed.
+_OLD_ARGUMENTS = re.compile(
+    r"unexpected keyword argument '(eval_fn|fraction_eval|min_eval_clients)'|get_parameters\(\) .* argument 'config'"
+)
+
+# Gets a fatal error in the client's process, which has no connection to the node.
+report: Callable[[BaseException], None] | None = None
+
+
+class ClientError(ProgramError):
+    """The app's code has failed in the client's process."""
+
+    def __init__(self, message: str, traceback: str, is_os_error: bool = False) -> None:
+        super().__init__(message)
+        self.traceback = traceback
+        self.is_os_error = is_os_error
 
 
 def print_to(path: str) -> None:
@@ -37,12 +54,9 @@ def end_with(error: BaseException) -> NoReturn:
     try:
         _redirect(_NODE_OUTPUT)
         sys.stderr = sys.__stderr__
-        if _is_missing_in_flower(error):
-            error = UnsupportedError(
-                f"the app was written for another version of Flower than {flwr.__version__}: {error}. Install its "
-                f"version if that is within '{SUPPORTED['flwr'].requirement('flwr')}', or else update the app"
-            )
-        Bridge.open().fail(error)
+        if isinstance(error, ClientError):
+            print(error.traceback, end="", file=sys.stderr, flush=True)
+        (report or Bridge.open().fail)(with_known_cause(error))
     finally:
         os._exit(1)
 
@@ -63,7 +77,29 @@ def fatal_errors() -> Iterator[None]:
         end_with(error)
 
 
+def of_other_version(difference: str) -> str:
+    return (
+        f"the app was written for another version of Flower than {flwr.__version__}: {difference}. Install its "
+        f"version if that is within '{SUPPORTED['flwr'].requirement('flwr')}', or else update the app"
+    )
+
+
+def with_known_cause(error: BaseException) -> BaseException:
+    if _is_missing_in_flower(error):
+        return UnsupportedError(of_other_version(str(error)))
+    text = str(error).replace(os.getcwd(), "")
+    if isinstance(error, OSError) and ("../" in text or f"{os.path.dirname(os.getcwd())}/" in text):
+        annotate(
+            error,
+            "The app runs in a copy of its directory, so it does not reach what is beside the original. Name its data "
+            "in data.path or with --data, and read them from the working directory, where their entries appear",
+        )
+    return error
+
+
 def _is_missing_in_flower(error: BaseException) -> bool:
+    if isinstance(error, TypeError):
+        return bool(_OLD_ARGUMENTS.search(str(error)))
     if isinstance(error, ImportError):
         return (error.name or "").startswith("flwr.")
     return isinstance(error, AttributeError) and str(error).startswith(("module 'flwr.", "module 'flwr'"))

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import importlib.util
 import os
+import random
 import sys
+from types import ModuleType
 from typing import Any
+
+import numpy as np
 
 from .._node.bridge import Bridge
 from .._versions import check_version
@@ -13,10 +18,9 @@ from .settings import Settings
 
 def serve(bridge: Bridge, directory: str, arguments: list[str], workspace: dict[str, Any]) -> None:
     """Runs the app in `directory`. `workspace` has the fields of `Workspace` in Swift."""
-    import flwr
-
-    check_version(flwr)
-    from . import legacy, observation, output
+    check_version(import_flower())
+    from . import grid, legacy, observation, output
+    from .process import ClientProcess
     from .project import Project
     from .scripts import ScriptPair, SimulationScript
     from .site import Site
@@ -32,7 +36,26 @@ def serve(bridge: Bridge, directory: str, arguments: list[str], workspace: dict[
     with output.fatal_errors():
         kind = ScriptPair if settings.client else SimulationScript if settings.server else Project
         app = kind(settings)
-        site = Site(bridge, app)
+    grid.set_identity()
+    client = ClientProcess(app.run_client, (settings.secret or bridge.seed, settings.random_stream))
+    # Each site repeats the app's server, which may split the data. NumPy takes the seeds of new generators from here.
+    vars(np.random.bit_generator)["randbits"] = random.Random(bridge.seed).getrandbits
+    with output.fatal_errors():
+        site = Site(bridge, app, client)
         observation.install(site)
         legacy.install(site)
         site.run(app.run_server)
+
+
+def import_flower() -> ModuleType:
+    """Leaves `flwr.simulation` empty, which would load TensorFlow and Ray if they are installed."""
+    simulation = ModuleType("flwr.simulation")
+    spec = importlib.util.find_spec("flwr")
+    simulation.__path__ = [f"{path}/simulation" for path in spec and spec.submodule_search_locations or []]
+    vars(simulation).update(app=simulation, start_simulation=None, run_simulation=None)
+    sys.modules["flwr.simulation"] = simulation
+    sys.modules["flwr.simulation.app"] = simulation
+    import flwr
+
+    flwr.simulation = simulation
+    return flwr

@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import ast
 import difflib
 import functools
 import importlib
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from flwr.clientapp import ClientApp
-
-from .._errors import ProgramError, some, warn
-from .app import App, Result
+from .._errors import ProgramError, some
+from .app import App
+from .process import Service
 from .settings import Settings, read_toml
 from .site import Site
 
@@ -59,15 +57,8 @@ class Project(App):
     def run_server(self, site: Site) -> None:
         site.run_server_app(self._load("serverapp"))
 
-    def with_client(self, function: Callable[[ClientApp], Result]) -> Result:
-        with self._client_globals.active():
-            result = function(self._load("clientapp"))
-        if seeding := [os.path.basename(path) for path in self._client_globals.files if seeds_at_import(path)]:
-            warn(
-                f"{some(seeding)} sets a seed when it is imported, but each call of the client gets new random "
-                "numbers, which keeps noise secret. If it splits data in these calls, give that split its own seed"
-            )
-        return result
+    def run_client(self, service: Service) -> None:
+        service.serve(lambda _: self._load("clientapp"))
 
     def _load(self, component: str) -> Any:
         """Imports the `serverapp` or the `clientapp`."""
@@ -89,12 +80,6 @@ class Project(App):
         near = difflib.get_close_matches(key, self.run_config, n=1)
         advice = f"did you mean {near[0]}?" if near else f"it has {some(list(self.run_config)) or 'none'}"
         raise ProgramError(f"run_config: [tool.flwr.app.config] has no key {key!r}; {advice}")
-
-
-@functools.cache
-def seeds_at_import(path: str) -> bool:
-    values = (each.value for each in ast.parse(Path(path).read_bytes()).body if isinstance(each, ast.Expr))
-    return any(isinstance(value, ast.Call) and "seed" in ast.unparse(value.func) for value in values)
 
 
 def flattened(table: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:

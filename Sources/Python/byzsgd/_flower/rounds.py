@@ -14,7 +14,7 @@ from .._node.messages import GradientAnswer, GradientRequest
 from .._node.metrics import finite
 from .arrays import Arrays, only_arrays, with_arrays
 from .client import Client
-from .metrics import count_examples, training_loss, with_central_metrics
+from .metrics import count_examples, is_usable, set_weight, training_loss, weight_in, with_central_metrics
 from .node import Node
 
 OTHER_AVERAGE = (
@@ -27,7 +27,9 @@ OTHER_AVERAGE = (
 class Progress:
     """What the app's server has shown since its start."""
 
-    def __init__(self) -> None:
+    def __init__(self, is_weighted: bool) -> None:
+        # Whether the run's rule takes the weights of several workers.
+        self.is_weighted = is_weighted
         self.reset()
 
     def reset(self) -> None:
@@ -35,7 +37,9 @@ class Progress:
         self.rounds = 0
         # The number that it has asked Flower to run; None if it has a loop of its own.
         self.declared_rounds: int | None = None
-        # Whether the app's own code gets the clients' results.
+        # The metric by which its strategy weights replies; None for their numbers of examples.
+        self.weight_key: str | None = None
+        # Whether the app's own code can get the clients' results.
         self.reads_replies = False
         # That of FedAvgM.
         self.momentum = 0.0
@@ -86,26 +90,29 @@ class Rounds(abc.ABC):
             reply = self._evaluate_global_model(message)
         else:
             if has_model and not self._progress.has_average:
-                self._reject_other_average()
+                self._reject_other_average(only_arrays(message.content, "server"))
             # The app measures another model, such as its best one.
             reply, _ = self._client.evaluate(message, None, self.node.request, self._is_missed)
-        # A strategy can fail if its only reply is an error, or has no examples.
-        if isinstance(reply, Error) or count_examples(reply) == 0:
+        # A strategy can fail if its only reply is an error, or has no weight.
+        if isinstance(reply, Error) or weight_in(reply, self._progress.weight_key) == 0:
             return []
         return [Message(copy.deepcopy(reply), reply_to=message)]
 
     def check_average(self, arrays: Arrays) -> None:
         if not self._is_average(arrays):
-            self._reject_other_average()
+            self._reject_other_average(arrays)
         self._progress.has_average = True
 
-    def _reject_other_average(self) -> None:
+    def _reject_other_average(self, arrays: Arrays) -> None:
         raise UnsupportedError(OTHER_AVERAGE)
 
     def _is_average(self, arrays: Arrays) -> bool:
         self.node.layout.check(arrays, "server")
         average = self._progress.average
-        return average is None or self.node.layout.are_equal(arrays, average, roundings=4 + self._progress.replies)
+        return average is None or self._are_equal(arrays, average)
+
+    def _are_equal(self, first: Arrays, second: Arrays) -> bool:
+        return self.node.layout.are_equal(first, second, roundings=4 + self._progress.replies)
 
     @property
     def _is_missed(self) -> bool:
@@ -125,6 +132,8 @@ class DryRun(Rounds):
 
     # A loop of the app's own may wait for a good model, and so never end.
     MAX_UNDECLARED_ROUNDS = 10
+    # The mean of the last replies without their weights, if they had unequal ones.
+    _plain_mean: Arrays | None = None
 
     def _replies(self, own: Message, messages: list[Message]) -> tuple[list[Message], Arrays]:
         if self._progress.declared_rounds is None and self._progress.rounds >= self.MAX_UNDECLARED_ROUNDS:
@@ -136,7 +145,21 @@ class DryRun(Rounds):
             Message(with_arrays(content, self._shifted(shift)), reply_to=message)
             for shift, message in zip(shifts, messages)
         ]
-        return replies, self._shifted(shifts.mean())
+        key = self._progress.weight_key
+        has_weights = self._progress.is_weighted and (key is not None or weight_in(content, None) is not None)
+        weights = [1 + index * has_weights for index in range(len(replies))]
+        for reply, weight in zip(replies, weights):
+            set_weight(reply.content, key, weight)
+        self._plain_mean = self._shifted(shifts.mean()) if has_weights else None
+        return replies, self._shifted(np.average(shifts, weights=weights))
+
+    def _reject_other_average(self, arrays: Arrays) -> None:
+        if self._plain_mean and self._are_equal(arrays, self._plain_mean):
+            raise UnsupportedError(
+                "the app's server gives all sites the same weight, but fedavg weights them by their examples: add to "
+                "the topology training: {aggregation: average}"
+            )
+        super()._reject_other_average(arrays)
 
     def _shifted(self, shift: float) -> Arrays:
         model = dict(self.node.model)
@@ -166,6 +189,9 @@ class Training(Rounds):
         if not self._is_missed and not self.node.request.is_final:
             self._take_step(own)
         content = with_arrays(self._client.last_reply(own, self.node), self.node.model)
+        # The strategy divides by it.
+        if not is_usable(weight_in(content, self._progress.weight_key) or 0):
+            set_weight(content, self._progress.weight_key, 1)
         return [Message(content, reply_to=own)], self.node.model
 
     def _take_step(self, message: Message) -> None:
@@ -178,11 +204,27 @@ class Training(Rounds):
         for _ in range(train_calls(request, examples) - 1):
             _, arrays = self._client.train(message, arrays, node)
         self._client.save(request)
-        node.layout.write_change(node.model, arrays, request.result)
-        node.bridge.answer_gradient(request, GradientAnswer(loss, self._results(), training_examples=examples))
+        weight = self._weight(reply)
+        node.layout.write_change(node.model, node.model if weight == 0 else arrays, request.result)
+        answer = GradientAnswer(None if weight == 0 else loss, self._results(), examples, weight)
+        node.bridge.answer_gradient(request, answer)
         node.advance()
         self._evaluation = None
         self._validation = None
+
+    def _weight(self, reply: RecordDict) -> float | None:
+        key = self._progress.weight_key
+        weight = weight_in(reply, key)
+        if weight is None and key:
+            raise ProgramError(f"the strategy weights by {key!r}, but the client's reply has no number of that name")
+        if weight is None or is_usable(weight):
+            return weight
+        problem = "0" if weight == 0 else "negative" if weight < 0 else "not a finite 32-bit float"
+        warn(
+            f"the client's {key or 'number of examples'} is {problem}, so it sends no change in such a round, with "
+            "the weight 0. If all clients do that, the round learns nothing"
+        )
+        return 0
 
     def _results(self) -> dict[str, Any] | None:
         """What the app has measured of the node's model, if the node wants that."""
@@ -190,9 +232,9 @@ class Training(Rounds):
             return None
         return with_central_metrics(self._validation, self._progress.central_metrics)
 
-    def _reject_other_average(self) -> None:
+    def _reject_other_average(self, arrays: Arrays) -> None:
         if not self._progress.reads_replies:
-            super()._reject_other_average()
+            super()._reject_other_average(arrays)
         # Its code may react to a bad round, and attackers could cause one to end this worker.
         warn(
             "the app's server has gone on with another model than the global one, on which the workers train. So "

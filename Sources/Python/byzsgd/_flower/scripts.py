@@ -8,13 +8,10 @@ import gc
 import importlib
 import os
 import pickle
-import queue
 import shlex
-import signal
 import sys
 import threading
 import traceback
-from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -24,9 +21,10 @@ from flwr.clientapp import ClientApp
 from .._errors import ProgramError, UnsupportedError, warn
 from .._node.workspace import making_room
 from . import legacy
-from .app import App, Result
-from .isolation import Environment, pickled_without_generators
-from .output import refuse
+from .app import App
+from .generators import pickled_without_generators
+from .output import of_other_version, refuse
+from .process import Service
 from .settings import Settings
 from .site import Site
 
@@ -86,6 +84,9 @@ class Scripts(App):
         try:
             exec(compile(path.read_bytes(), path, "exec", dont_inherit=True), vars(module))
         except SystemExit as end:
+            # Hydra, for example, prints an exception and exits.
+            if end.code == 1 and end.__context__:
+                raise end.__context__ from None
             if end.code:
                 command = shlex.join([script["file"], *sys.argv[1:]])
                 raise ProgramError(
@@ -108,6 +109,8 @@ class Scripts(App):
     def _start_simulation(self, site: Site, *, client_fn: Any, num_clients: int | None = None, **options: Any) -> Any:
         if options.get("clients_ids") is not None or num_clients is None:
             refuse("start_simulation needs num_clients, and no clients_ids, as in all supported versions of Flower")
+        if "num_rounds" in options:
+            refuse(of_other_version("start_simulation takes config=ServerConfig(num_rounds=...)"))
         self._simulate(ClientApp(client_fn=client_fn), num_clients)
         return legacy.run_server(site, **options)
 
@@ -133,90 +136,53 @@ class SimulationScript(Scripts):
         if count > workers > 1:
             warn(f"{mismatch}, so the data of the other clients are not used: make the numbers equal")
 
-    def with_client(self, function: Callable[[ClientApp], Result]) -> Result:
-        # The previous copy may hold all data in a cycle.
-        gc.collect()
-        pickled = pickled_without_generators(self._client)
-        # Ray's processes inherit it.
-        self._client_globals.environment = Environment()
-        with self._client_globals.active():
-            client = pickle.loads(pickled)
-            del pickled
-            return function(client)
+    def client_source(self) -> Any:
+        # Ray's processes inherit the last three.
+        return pickled_without_generators(self._client), dict(os.environ), sys.path, os.getcwd()
+
+    def run_client(self, service: Service) -> None:
+        def load(source: Any) -> ClientApp:
+            pickled, variables, path, directory = source
+            os.environ.update(variables)
+            sys.path[:] = path
+            os.chdir(directory)
+            # The previous copy may hold all data in a cycle.
+            gc.collect()
+            return pickle.loads(pickled)
+
+        service.serve(load)
 
 
 class ScriptPair(Scripts):
-    """Scripts that call `start_server` and `start_client`.
-
-    Both calls return only after the last round, so the client's script has a thread. The two threads take turns.
-    """
-
-    def __init__(self, settings: Settings) -> None:
-        super().__init__(settings)
-        self._working = Path.cwd()
-        self._thread = threading.Thread(target=self._run_client, daemon=True)
-        # None lets `start_client` return.
-        self._calls: queue.SimpleQueue[Callable[[ClientApp], Any] | None] = queue.SimpleQueue()
-        # For each call, its result or its exception.
-        self._answers: queue.SimpleQueue[Any] = queue.SimpleQueue()
-        # Why the script has not reached `start_client`.
-        self._failure: BaseException | None = None
-        self._has_connected = False
-        # Python permits handlers only in the main thread. The node handles signals anyway.
-        set_handler = signal.signal
-        signal.signal = lambda *arguments: None if self._is_in_client else set_handler(*arguments)
-
-    @property
-    def _is_in_client(self) -> bool:
-        return threading.current_thread() is self._thread and os.getpid() == self._process
-
-    def with_client(self, function: Callable[[ClientApp], Result] | None) -> Result:
-        if self._failure:
-            raise self._failure
-        with self._client_globals.active():
-            self._calls.put(function)
-            if not self._has_connected:
-                self._thread.start()
-            answer = self._answers.get()
-        if isinstance(answer, BaseException):
-            self._failure = None if self._has_connected else answer
-            raise answer
-        return answer
-
-    def end_client(self) -> None:
-        if self._has_connected:
-            self.with_client(None)
+    """Scripts that call `start_server` and `start_client`. Both calls return after the last round."""
 
     def _start_server(self, site: Site, *_: Any, **options: Any) -> Any:
         self._note_start()
         return legacy.run_server(site, **options)
 
-    def _run_client(self) -> None:
+    def run_client(self, service: Service) -> None:
+        def start_client(*others: Any, client: Any = None, client_fn: Any = None, **_: Any) -> None:
+            if client is None and client_fn is None:
+                refuse(of_other_version("start_client takes its arguments by name, as in client=..."))
+            if self._has_started:
+                # The script reconnects after the last round.
+                sys.exit()
+            if threading.current_thread() is not threading.main_thread():
+                refuse("the app starts a client in another thread: let model.client start one client itself")
+            self._has_started = True
+            app = ClientApp(client_fn=client_fn or (lambda context: client.to_client()))
+            service.serve(lambda _: app)
+
         def run() -> None:
-            if self._has_connected:
+            if self._has_started:
                 raise ProgramError("model.client: after start_client, a directory existed already: pass exist_ok=True")
             self._run(self.settings.client, "model.client")
-            if not self._has_connected:
-                raise ProgramError("model.client has ended without calling start_client")
+            if not self._has_started:
+                raise ProgramError("model.client has ended without calling start_client in its own process")
 
-        self._answer(lambda: making_room(run, self._working))
-
-    def _start_client(self, *_: Any, client: Any = None, client_fn: Any = None, **options: Any) -> None:
-        if not self._is_in_client:
-            refuse("the app starts a client in its server, or in another thread or process: start it in model.client")
-        if self._has_connected:
-            # The script reconnects after the last round.
-            sys.exit()
-        app = ClientApp(client_fn=client_fn or (lambda context: client.to_client()))
-        self._has_connected = True
-        while function := self._calls.get():
-            self._answer(functools.partial(function, app))
-
-    def _answer(self, function: Callable[[], Any]) -> None:
-        try:
-            self._answers.put(function())
-        except BaseException as error:
-            self._answers.put(error)
+        replace("server", start_server=lambda *_, **__: self._note_start())
+        replace("client", start_client=start_client, start_numpy_client=start_client)
+        making_room(run, Path.cwd())
 
 
 def exit_reason(end: SystemExit) -> str:

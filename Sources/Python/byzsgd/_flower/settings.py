@@ -45,6 +45,7 @@ class Settings:
         self.worker: int = context["worker"]
         self.random_stream: int = context["random_stream"]
         self.server_momentum: float = context["server_momentum"]
+        self.is_weighted: bool = context["is_weighted"]
         self.server: dict[str, Any] = context.get("server", {})
         self.client: dict[str, Any] = context.get("client", {})
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -19,23 +20,28 @@ from .arrays import Arrays, Layout, arrays_in, only_arrays, record_of
 from .backup import Backup
 from .client import Client
 from .grid import RUN_ID, SERVER_ID, SiteGrid
+from .metrics import counts_examples
 from .node import Node
 from .output import fatal_errors, refuse
+from .process import ClientProcess
 from .rounds import DryRun, Evaluation, Progress, Rounds, Training
 
 
 class Site:
     """Runs an app's server. Once that has shown its initial model, the node's first request chooses the `Rounds`."""
 
-    def __init__(self, bridge: Bridge, app: App) -> None:
+    def __init__(self, bridge: Bridge, app: App, process: ClientProcess) -> None:
         self.grid = SiteGrid(app.settings.workers, self._exchange)
         self._bridge = bridge
         self._app = app
-        self._client = Client(app)
-        self._backup = Backup()
-        self._progress = Progress()
+        self._client = Client(app, process)
+        self._process = process
+        self._backup = Backup([os.getpid(), process.pid])
+        self._progress = Progress(app.settings.is_weighted and app.settings.workers > 1)
+        # The strategy that Flower's own loop runs now.
+        self._strategy: Any = None
+        self._first_reader: str | None = None
         self._rounds: Rounds | None = None
-        self._is_in_strategy = False
 
     def run(self, server: Callable[[Site], None]) -> None:
         if self._app.settings.is_restarted:
@@ -45,7 +51,7 @@ class Site:
             raise UnsupportedError("the app's server has ended without a train message, so there is nothing to train")
         self._backup.restore()
         self._rounds.end()
-        self._app.end_client()
+        self._process.end()
 
     def _run_server(self, server: Callable[[Site], None]) -> None:
         # If the server has to start again, all rounds so far count as missed.
@@ -77,22 +83,35 @@ class Site:
                 "the run's servers apply the momentum of FedAvgM in all rounds: start it once, and no other strategy"
             )
         self._progress.momentum = momentum
-        self._note_readers(list(strategies.readers_of_replies(strategy)))
+        self._progress.weight_key = strategies.weight_key(strategy)
+        # The code between two strategies gets the results of the first.
+        self._progress.reads_replies |= any(strategies.own_methods(strategy)) or self._progress.rounds > 0
         self._progress.declared_rounds = None if self._progress.rounds else rounds
-        self._is_in_strategy = True
+        self._strategy = strategy
         try:
             yield
         finally:
-            self._is_in_strategy = False
+            self._strategy = None
+            self._progress.weight_key = None
 
-    def _note_readers(self, readers: list[str]) -> None:
-        if readers and not self._progress.reads_replies:
-            self._progress.reads_replies = True
-            warn(
-                f"{' and '.join(readers[:3])} will see only one reply in each round, with the global model and the "
-                "site's own metrics. So means of metrics, and a best model, a schedule or weights that follow from "
-                "replies, will differ from Flower's, and between sites"
-            )
+    def watched(self, replies: list[Any]) -> list[Any]:
+        """The replies to train messages for the strategy, with a warning if the app's own code reads them."""
+        reader = next(strategies.own_methods(self._strategy, strategies.AVERAGING_METHODS), None)
+        if reader is None:
+            return replies
+        for layer in strategies.layers(self._strategy):
+            for kind in type(layer).mro():
+                strategies.exempt_from_watching(kind, reader.partition(".")[2])
+        return strategies.WatchedReplies(replies, lambda: self._note_reader(reader))
+
+    def _note_reader(self, reader: str) -> None:
+        self._progress.reads_replies = True
+        self._first_reader = self._first_reader or reader
+        warn(
+            f"{self._first_reader} will see only one reply in each round, with the global model and the site's own "
+            "metrics. So means of metrics, and a best model, a schedule or weights that follow from replies, will "
+            "differ from Flower's, and between sites"
+        )
 
     def note_central_evaluation(self, metrics: dict[str, Any]) -> None:
         self._progress.central_metrics = metrics
@@ -127,14 +146,18 @@ class Site:
                 f"the ServerApp sends {' and '.join(sorted(kinds))} messages, but no site gets the replies of another "
                 "one: a run has only rounds of train messages, and of evaluate messages"
             )
-        if not self._is_in_strategy:
-            self._note_readers(["the app's own call of grid.send_and_receive"])
+        if self._strategy is None:
+            self._note_reader("the app's own call of grid.send_and_receive")
         rounds = self._rounds or self._begin(only_arrays(messages[0].content, "server"), is_shared=True)
         if kinds == {"evaluate"}:
             if len(messages) < self._app.settings.workers:
                 warn("the strategy leaves some clients out of an evaluation, but here all workers evaluate")
+            for reader in strategies.own_methods(self._strategy, ("aggregate_evaluate",)):
+                self._note_reader(reader)
             return rounds.evaluate(messages)
-        if not self._is_in_strategy:
+        if not rounds.node.request.stays_at_site:
+            self._check_weights()
+        if self._strategy is None:
             self._progress.declared_rounds = None
         self._check_recipients(messages)
         # From the round that ends with the node's model on, what the app writes is right.
@@ -160,7 +183,8 @@ class Site:
 
     def _begin(self, initial: Arrays, is_shared: bool) -> Rounds:
         """`is_shared` says whether the run's servers should have made the same `initial` model."""
-        node = Node(self._bridge, Layout(initial, self._app.settings.roles), initial)
+        settings = self._app.settings
+        node = Node(self._bridge, Layout(initial, settings.roles, settings.is_weighted), initial)
         request = node.request
         self._progress.average = initial
         self._client.begin(request)
@@ -171,6 +195,15 @@ class Site:
         kind = DryRun if request.measures_length else Evaluation if request.stays_at_site else Training
         self._rounds = kind(node, self._client, self._progress)
         return self._rounds
+
+    def _check_weights(self) -> None:
+        key = self._progress.weight_key
+        if key and not counts_examples(key) and not self._app.settings.is_weighted:
+            raise UnsupportedError(
+                f"the strategy weights the sites by {key!r}, but only the rule fedavg has weights, since an attacker "
+                "can claim any. Remove weighted_by_key, or if you trust all workers, set workers.byzantine: 0 and "
+                "training.aggregation: fedavg"
+            )
 
     def _check_momentum(self) -> None:
         if self._progress.momentum not in (0, self._app.settings.server_momentum):
@@ -185,5 +218,5 @@ def compare_initial(own: Arrays, of_servers: Arrays) -> None:
     if not all(np.allclose(own[name], of_servers[name], rtol=0.01, atol=1e-6) for name in own):
         warn(
             "the app draws another initial model at each start, so servers may begin with different ones: give its "
-            "generator a seed, as in np.random.default_rng(0) or keras.utils.set_random_seed(0)"
+            "generator a seed, as in keras.utils.set_random_seed(0)"
         )

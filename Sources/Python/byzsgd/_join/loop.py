@@ -301,6 +301,9 @@ def count_examples(batches: Any) -> int | None:
     """The number of examples in a pass of a DataLoader; None for a stream, or a loader that may keep it private."""
     # The loaders of Opacus have no fixed batch size.
     if getattr(batches, "batch_size", None) is None:
+        # That of Hugging Face's Trainer has it here.
+        batches = getattr(batches, "batch_sampler", None)
+    if getattr(batches, "batch_size", None) is None:
         return None
     try:
         # Each rank of a worker samples only its part.

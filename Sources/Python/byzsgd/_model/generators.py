@@ -29,6 +29,10 @@ TWISTER_WORDS = 624
 def seed_all(seed: int) -> None:
     """Seeds all generators. Their output is predictable, since PyTorch and NumPy use 32 bits of the seed."""
     seed_generators(seed)
+    seed_torch(seed)
+
+
+def seed_torch(seed: int) -> None:
     # Without a GPU, `torch.manual_seed` formats the stack each time, in case CUDA starts later. That takes as long as a
     # small layer.
     (torch.manual_seed if HAS_GPU else torch.default_generator.manual_seed)(seed)
@@ -45,10 +49,14 @@ def seeded(seed: int, function: Callable[..., Any], *arguments: Any) -> Any:
 
 def fill_all(key: object) -> None:
     """Fills the whole state of all generators, so that their numbers cannot be repeated without `key`."""
+    fill_generators(key)
+    fill_torch(key)
+
+
+def fill_torch(key: object) -> None:
     # The generators of GPUs have no more state than these 64 bits.
     seed = int(expanded((key, "seed"), 2).view(np.uint64)[0])
-    seed_all(seed)
-    fill_generators(key)
+    seed_torch(seed)
     # PyTorch has no public way to set the words, and does not document its state. They are found by their values,
     # which follow from the seed by the published algorithm.
     twister = np.random.RandomState(seed % 2**32).get_state(legacy=False)

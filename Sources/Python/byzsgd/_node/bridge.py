@@ -147,6 +147,8 @@ class Bridge:
             self._check_share(request.worker)
         fields = {**vars(answer), "examples": None if request.privacy else request.worker.examples}
         stated = {name: value for name, value in fields.items() if value}
+        if answer.weight is not None:
+            stated["weight"] = answer.weight
         self.answer_with_warnings({"loss": answer.loss, **stated})
 
     def _check_share(self, worker: Worker) -> None:

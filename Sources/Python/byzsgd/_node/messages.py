@@ -179,6 +179,8 @@ class GradientAnswer:
     validation: dict[str, Any] | None = None
     # The number of the worker's own training examples, unless that is unknown or private.
     training_examples: int | None = None
+    # The worker's weight for the rule fedavg, if it is not that number.
+    weight: float | None = None
     # The number of the worker's examples that cannot be used.
     left_out: int = 0
     # How often this process has reset its optimizer.

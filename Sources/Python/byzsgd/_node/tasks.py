@@ -80,6 +80,7 @@ class GradientTask:
         saves_state: Whether to call `save` for this gradient, since the run takes a checkpoint after it.
         is_final: Whether `parameters` are the model after the last step. Only its validation counts: the gradient need
             not be written, `save` does nothing, and `step` is that of the last step again.
+        training_examples: Set it to the number of the worker's examples, which is its weight in the rule `fedavg`.
     """
 
     server: None = None
@@ -99,6 +100,7 @@ class GradientTask:
         self.poison = request.poison
         self.validates = request.validates
         self.saves_state = request.saves_state
+        self.training_examples: int | None = None
         self._bridge = bridge
         self._request = request
         self._gradient = Gradient(request.result.tensors)
@@ -192,7 +194,8 @@ class GradientTask:
         """
         if not self.is_final:
             self._gradient.check()
-        self._bridge.answer_gradient(self._request, GradientAnswer(finite(loss), self._validation))
+        count = None if self.training_examples is None else int(self.training_examples)
+        self._bridge.answer_gradient(self._request, GradientAnswer(finite(loss), self._validation, count, weight=count))
 
 
 Task = Union[GradientTask, EvaluationTask]

@@ -71,7 +71,10 @@ def temporary_directory() -> str:
     silent = subprocess.DEVNULL
     subprocess.Popen(command, stdin=reading, stdout=silent, stderr=silent, start_new_session=True)
     os.close(reading)
-    return path
+    # As deep as a worker's own, so that paths with .. do not lead to what all users of the host share.
+    working = os.path.join(path, "nodes", "node", "output")
+    os.makedirs(working)
+    return working
 
 
 def is_foreign(directory: Path) -> bool:

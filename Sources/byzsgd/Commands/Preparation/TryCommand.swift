@@ -94,7 +94,7 @@ struct TryCommand: Command {
     if let rise { throw Failure(description: "\(program): \(rise.sentence); \(Finding.reference)") }
     // The user has not chosen the single server and worker.
     let aboutNodes = topology.quorums.warnings(under: topology.rule, topology.settings)
-    let warnings = summary.warnings.filter { !aboutNodes.contains($0) }
+    let warnings = summary.warnings.filter { !aboutNodes.contains($0) && !Display.hasShownBesideOutput($0) }
     // With the program, the file also gets the frozen layers.
     let export = ([RunDirectory.shown(directory.path), "model.safetensors"] + (topology.isFlowerApp ? [] : [program]))
       .map(\.shellQuoted)

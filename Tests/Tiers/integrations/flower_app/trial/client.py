@@ -58,7 +58,9 @@ def disturb(context):
         return
     Path("disturbed").touch()
     if index == KILLED:
-        os.kill(os.getppid(), signal.SIGKILL)
+        # The parent is the process of the app's server, and its parent the node.
+        node = Path(f"/proc/{os.getppid()}/stat").read_text().split()[3]
+        os.kill(int(node), signal.SIGKILL)
         signal.pause()
     if index == SLOW:
         with open(context.run_config["fifo"], "rb", buffering=0) as fifo:

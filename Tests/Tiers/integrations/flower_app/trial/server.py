@@ -39,12 +39,10 @@ def main(grid, context):
         os.mkdir("plots")
     if config["quirk"] == "query":
         grid.send_and_receive([Message(RecordDict(), node, "query") for node in grid.get_node_ids()])
-    if config["quirk"] == "normalised":
-        model = {"0": np.ones((2, 2)), "1": np.zeros(2), "2": np.ones(2)}
     if config["quirk"] == "trees":
         model = {"0": np.zeros(0, np.uint8)}
     if config["quirk"] == "unseeded":
-        model["weight"] = np.random.default_rng().normal(size=model["weight"].shape)
+        model["weight"] = np.random.default_rng(os.getpid()).normal(size=model["weight"].shape)
     result = STRATEGIES[config["strategy"]]().start(
         grid,
         ArrayRecord({name: Array(array) for name, array in model.items()}),

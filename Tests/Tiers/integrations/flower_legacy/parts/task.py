@@ -26,7 +26,9 @@ class Site(NumPyClient):
         assert not has_strategy
         if config["round"] == self.deadly_round and not os.path.exists("killed"):
             Path("killed").touch()
-            os.kill(os.getppid(), signal.SIGKILL)
+            # The parent is the process of the app's server, and its parent the node.
+            node = Path(f"/proc/{os.getppid()}/stat").read_text().split()[3]
+            os.kill(int(node), signal.SIGKILL)
             signal.pause()
         weight, counter = parameters
         gradient = self.inputs @ (weight - TRUTH) @ self.inputs / len(self.inputs)
