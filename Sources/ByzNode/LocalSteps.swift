@@ -65,12 +65,14 @@ struct LocalSteps: GradientSource {
     var warnings: [String] = []
     var epsilon: Double?
     var trainingExamples: Int?
+    var weight: Double?
     func result(_ gradient: Vector) -> GradientSample {
       var result = GradientSample(
         gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation)
       result.warnings = warnings
       result.epsilon = epsilon
       result.trainingExamples = trainingExamples
+      result.weight = weight
       return result
     }
     for local in 0..<count {
@@ -82,6 +84,7 @@ struct LocalSteps: GradientSource {
       warnings += sample.warnings
       epsilon = sample.epsilon ?? epsilon
       trainingExamples = sample.trainingExamples
+      weight = sample.weight
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)
       let gradient = clipping.update(gradient: sample.gradient, at: position)

@@ -8,9 +8,10 @@ import Testing
 @Suite struct WeightTests {
   private static let start = Vector([0, 7])
 
-  private func configuration(_ precision: Precision = .float32) -> ProtocolConfiguration {
+  private func configuration(_ precision: Precision = .float32, privacy: Privacy? = nil) -> ProtocolConfiguration {
     var training = TrainingParameters(steps: 9, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil)
     training.precision = precision
+    training.privacy = privacy
     return ProtocolConfiguration(
       quorums: Quorums(servers: (1, 0), workers: (2, 0)), training: training, settings: ProtocolSettings(kind: .agreed),
       rule: FederatedAveraging(), dimension: 2, statistics: 1)
@@ -51,13 +52,20 @@ import Testing
 
   @Test(arguments: [(64, 64), (-1, 0), (.nan, 0), (.infinity, 0)] as [(Float, Float)], [2, Float.nan])
   func aWorkerSendsAValidWeight(weight: (claimed: Float, sent: Float), gradient: Float) {
-    var worker = WorkerMachine(0, configuration())
+    let sent = vectors(for: gradient, weight: weight.claimed, in: configuration())
+    #expect(sent == [Vector([gradient.isNaN ? 0 : gradient, 3, weight.sent])])
+  }
+
+  @Test func aPrivateWorkerHidesItsSize() {
+    #expect(vectors(for: 2, weight: 64, in: configuration(privacy: Privacy())) == [Vector([2, 3, 1])])
+  }
+
+  /// What a worker sends for a gradient, with the statistic 3.
+  private func vectors(for gradient: Float, weight: Float, in configuration: ProtocolConfiguration) -> [Vector] {
+    var worker = WorkerMachine(0, configuration)
     _ = worker.handle(.start, at: .zero)
     _ = worker.handle(.received(.vector(.model, step: 0, Self.start), from: .server(0)), at: .zero)
-    let event = Event.gradient(step: 0, draw: 0, Vector([gradient, 3]), loss: 0, weight: weight.claimed)
-    let sent = worker.handle(event, at: .zero).compactMap {
-      if case .send(let message, _) = $0 { message.vector } else { nil }
-    }
-    #expect(sent == [Vector([gradient.isNaN ? 0 : gradient, 3, weight.sent])])
+    let actions = worker.handle(.gradient(step: 0, draw: 0, Vector([gradient, 3]), loss: 0, weight: weight), at: .zero)
+    return actions.compactMap { if case .send(let message, _) = $0 { message.vector } else { nil } }
   }
 }

@@ -264,7 +264,9 @@ extension Quorums {
     if rule is Average {
       found.append("aggregation average tolerates no Byzantine worker: a single one decides the outcome")
     } else if rule.isWeighted {
-      found.append("aggregation fedavg tolerates no Byzantine worker: any site with a worker controls the model")
+      found.append(
+        "aggregation fedavg tolerates no Byzantine worker: any site with a worker controls the model; without "
+          + "training.privacy, all servers see each worker's weight, usually its number of examples")
     } else if isPlainAverage(rule) {
       found.append(
         "aggregation \(rule.specification) is a plain average, since workers.byzantine is 0: a single worker can "

@@ -302,7 +302,11 @@ extension ProtocolConfiguration {
 }
 
 extension Action {
-  fileprivate var isRejection: Bool { if case .reject = self { true } else { false } }
+  /// Whether the machine has dropped the message of this event. Two reasons are only counted.
+  package var isRejection: Bool {
+    guard case .reject(_, let reason) = self else { return false }
+    return reason != .wrongIncrements && reason != .negativeWeight
+  }
 
   fileprivate var isFarewell: Bool { if case .send(let message, _) = self { message.isFarewell } else { false } }
 

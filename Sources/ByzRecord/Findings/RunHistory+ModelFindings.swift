@@ -32,7 +32,10 @@ extension RunHistory {
     }
     // With local layers, the servers have no complete model.
     let evaluated = topology.hasLocalLayers ? finding(in: validations, of: .validation) : finding(in: tests, of: .test)
-    let found = [evaluated, explodedTrainingLoss, identicalUpdates(at: servers), rounds.differingEvaluations]
+    // Otherwise the workers may have evaluated different models.
+    let hasOneModel = topology.agreesOnInputs || topology.quorums.servers.count == 1
+    let differing = hasOneModel ? rounds.differingEvaluations : nil
+    let found = [evaluated, explodedTrainingLoss, identicalUpdates(at: servers), differing]
     return found.compactMap(\.self) + suppressedTensors(at: servers)
   }
 

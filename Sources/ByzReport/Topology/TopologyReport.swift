@@ -399,6 +399,7 @@ extension TopologyReport {
   private var schedule: String {
     let training = topology.training
     if topology.leftToProgram.contains(.cooldown) {
+      if topology.isFlowerApp { return "the app's own optimizer has the learning rate" }
       return "cooldown: half of the run, unless the program has its own optimizer"
     }
     if topology.model.hasOwnOptimizer {

@@ -334,7 +334,7 @@ public final class Simulation {
     if case .gradient(let step, draw: 0, _, _, _) = event { checker.computed(step, by: node) }
     if case .received(.resumption(let vote), let sender, _) = event { recovery.received(vote, from: sender, by: node) }
     if case .saved = event { recovery.follow(disk: nodes[node].disk.checkpoints.map(\.step), of: node, at: now) }
-    let isRejected = actions.contains { if case .reject = $0 { true } else { false } }
+    let isRejected = actions.contains(where: \.isRejection)
     if case .received(let message, _, let signed) = event, case .vector(let kind, let step)? = message.subject,
       let author, !isRejected
     {

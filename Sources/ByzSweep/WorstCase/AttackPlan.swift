@@ -110,8 +110,12 @@ public struct AttackPlan {
     if let obstacle { omit("delays", because: obstacle) }
   }
 
-  /// Its runs without attack show what the defences cost.
-  var baseline: Defence { defences.first { name(of: $0) == name(of: .fedavg) } ?? .fedavg }
+  /// What sites would run if they trusted each other. Its runs without attack show what the defences cost.
+  var baseline: Defence {
+    let settings = topology.training.examplesPerRound == nil ? [] : ["training.examples_per_round=null"]
+    let fedavg = Defence(rule: "fedavg", settings: settings)
+    return defences.first { name(of: $0) == name(of: fedavg) } ?? fedavg
+  }
 
   /// The experiments without attack: those of the defences, and then that of the baseline.
   var honestExperiments: [Experiment] {

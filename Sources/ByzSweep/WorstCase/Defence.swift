@@ -9,9 +9,6 @@ public struct Defence: Hashable, Sendable {
   /// Arguments of `--set`.
   let settings: [String]
 
-  /// What sites would run if they trusted each other.
-  static let fedavg = Defence(rule: "fedavg", settings: [])
-
   var assignments: [String] { (rule.map { ["training.aggregation=\($0)"] } ?? []) + settings }
 
   /// Other sections would change the model, the data or the attackers, whose results cannot be compared.

@@ -127,9 +127,11 @@ extension WorstCaseSearch {
 
   private var metric: WorstCases.Metric { wantedMetric ?? (hasAccuracy ? .accuracy : .loss) }
 
+  /// Those of the baseline do not count: without a defence, one site's data can ruin a run.
   private var failures: [String] {
+    let names = plan.defences.map(plan.name)
     let grid = plan.grid(showing: nil)
-    return sweep.rows.filter { $0.outcome == Outcome.failed.rawValue }.map {
+    return sweep.rows.filter { $0.outcome == Outcome.failed.rawValue && names.contains($0.labels[0]) }.map {
       "\(grid.text(of: $0.labels)): \($0.conclusion?.reason ?? "")".sanitized(atMost: 1_000)
     }
   }
@@ -179,9 +181,11 @@ extension WorstCaseSearch {
         worstWithDelays: worstWithDelays,
         attacks: results(plan.experiments.filter { $0.defence == defence && $0.attack != nil }))
     }
+    let fedavg = result(of: Experiment(defence: plan.baseline), seeds: plan.seeds)
+    let missing = fedavg == nil ? [WorstCases.Omission(name: "fedavg", reason: "its runs without attack failed")] : []
     return WorstCases(
-      of: plan.topology, by: metric, fedavg: result(of: Experiment(defence: plan.baseline), seeds: plan.seeds),
+      of: plan.topology, by: metric, fedavg: fedavg,
       rules: rules,
-      notApplicable: plan.omissions, failures: failures, report: RunDirectory.shown(reportPath))
+      notApplicable: plan.omissions + missing, failures: failures, report: RunDirectory.shown(reportPath))
   }
 }

@@ -38,7 +38,9 @@ class Project:
         """Returns all that the command prints."""
         environment = {**os.environ, "XDG_STATE_HOME": str(self.path / ".state")}
         command = [sys.executable, "-m", "byzsgd", *map(str, arguments)]
-        result = subprocess.run(command, cwd=self.path, env=environment, stdout=subprocess.PIPE, stderr=errors, text=True)
+        result = subprocess.run(
+            command, cwd=self.path, env=environment, stdout=subprocess.PIPE, stderr=errors, text=True
+        )
         result.stderr = result.stderr or ""
         logs = "".join(path.read_text()[-1500:] for path in self.path.glob("run/nodes/*/log.txt"))
         assert result.returncode == status, result.stdout[-3000:] + result.stderr[-3000:] + logs

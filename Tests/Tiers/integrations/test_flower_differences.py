@@ -69,7 +69,7 @@ def test_server_and_client_share_neither_globals_nor_generators(run):
         np.random.seed(4)
         model = value(start().arrays)
         is_unused = np.random.rand() == np.random.RandomState(4).rand()
-        return model, is_unused, (random.random(), hash("a"), np.random.default_rng().random())
+        return model, is_unused, (random.random(), hash("a"))
     """)
     assert results == [[3, True, results[0][2]]] * 3
     assert "only one reply" not in printed
@@ -157,7 +157,7 @@ def test_the_number_of_nodes_is_true(run):
         ("start(arrays=ArrayRecord([np.full(1, 1e9)]))", 1, "a run has 32-bit floats"),
         ("start(arrays=ArrayRecord({'0': Array('float64', (1,), 'numpy.ndarray', bytes(8))}))", 64, "Array(ndarray)"),
         ("start()", 0, "worker-2 sent identical updates"),
-        ("start(evaluate_fn=lambda *_: MetricRecord({'loss': ord(Path.cwd().parent.name[-1])}))", 0, "48.00 to 50.00"),
+        ("start(evaluate_fn=lambda *_: MetricRecord({'loss': ord(Path.cwd().parent.name[-1])}))", 0, "from 48 to 50"),
         ("open('../data/table.csv')", 64, "The app runs in a copy of its directory"),
         ("grid.send_and_receive(map(personal, grid.get_node_ids()))", 64, "personalised models"),
         ("while len(grid.get_node_ids()) < 4: pass", 64, "at least 4 clients (a loop around grid.get_node_ids)"),

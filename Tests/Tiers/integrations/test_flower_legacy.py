@@ -111,7 +111,7 @@ workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
 @pytest.mark.parametrize("named", ["app", "app/server.py", "app/client.py"])
 def test_try_says_how_to_name_scripts(project, named):
     (project.path / "app/pyproject.toml").unlink()
-    (command,) = re.findall("to try it: byzsgd (.*)", project.byzsgd("try", named, status=64))
+    (command,) = re.findall("to try it.*: byzsgd (.*)", project.byzsgd("try", named, status=64))
     words = shlex.split(command.replace("server.py", "server.py 2"))
     assert "required: --id" in project.byzsgd(*words, status=64)
     assert "2 steps" in project.byzsgd(*words, "--", "--id", "0")
@@ -189,6 +189,23 @@ def test_scripts_share_no_library_and_load_no_other(project):
     project.edit("parts/task.py", "TRUTH =", "assert not hasattr(os, 'is_taken')\nos.is_taken = True\nTRUTH =")
     project.write(model=PAIR)
     assert "the app's number of rounds is 3" in project.byzsgd("describe", "run.yaml")
+
+
+def test_a_host_without_data_describes_an_app(project):
+    project.edit("parts/task.py", "assert not has_strategy", "open('private.csv')")
+    project.edit("parts/task.py", 'metrics["name"]', '""')
+    project.write()
+    assert "the app's number of rounds is 3" in project.byzsgd("describe", "run.yaml")
+
+
+def test_a_simulated_client_gets_arguments_and_plain_values(project):
+    project.edit("parts/task.py", "not has_strategy", "os.sys.argv[1:] == ['--fast']")
+    project.edit("parts/task.py", '"round": number', '"round": type("Local", (int,), {})(number)')
+    project.edit("parts/simulation.py", "import flwr", "import flwr, numpy\nnumpy.random.default_rng()")
+    project.write(model=f"{SIMULATION} --fast")
+    printed = project.byzsgd("describe", "run.yaml", "--code", "app")
+    assert "the app's number of rounds is 3" in printed
+    assert "a NumPy generator without a seed" in printed
 
 
 def test_a_killed_client_is_started_again(project, weight_of_flower):

@@ -303,7 +303,7 @@ class Results(Directory):
         cases, _ = self.quietly(byzsgd.worst_case, topology, **options)
         self.assertEqual([rule["worst"]["attack"] for rule in cases.summary["rules"]], ["reversed"] * 2)
         self.assertIn("median", cases.summary["recommended"])
-        self.assertEqual(len(cases.results()), 4)
+        self.assertEqual(len(cases.results()), 5)
         self.assertIn("<iframe sandbox", cases._repr_html_())
         with self.assertRaisesRegex(RuntimeError, r"but\s+the\s+limit\s+is"):
             self.quietly(byzsgd.worst_case, topology, max_loss=10, **options)

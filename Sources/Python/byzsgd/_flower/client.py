@@ -77,7 +77,10 @@ class Client:
                 error.traceback,
             ) from None
         if isinstance(reply, Error):
-            raise UnsupportedError(f"the strategy needs initial_parameters, since the client has none: {reply.reason}")
+            raise UnsupportedError(
+                f"the strategy needs initial_parameters, since the client has none: {reply.reason}. You can also save "
+                f"the arrays in the app's directory, with np.savez({INITIAL_PARAMETERS!r}, *arrays)"
+            )
         arrays = only_arrays(reply, "client")
         np.savez(unfinished := f".{INITIAL_PARAMETERS}", *arrays.values())
         Path(unfinished).replace(INITIAL_PARAMETERS)

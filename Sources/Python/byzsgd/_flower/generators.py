@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import numpy as np
+from numpy.random.mtrand import get_bit_generator, set_bit_generator
 
 from .._errors import warn
 from .._node.bridge import Bridge
@@ -30,6 +31,9 @@ class Generators:
         self._is_training = False
         self._noise_draws = 0
         self._torch_seed: int | None = None
+        # Unlike the others, Python's generator cannot tell its seed.
+        self._has_seeded_python = False
+        vars(random)["seed"] = self._noting_seed(random.seed)
         self._seed_python()
         self._seed_numpy()
         Bridge.open().seed_torch = self._seed_torch
@@ -43,9 +47,9 @@ class Generators:
             return
         self._is_training = True
         self._key = key or secrets.randbits(256)
-        if random.getstate()[-1] == self._python_mark:
+        if not self._has_seeded_python:
             self._seed_python()
-        if np.random.get_bit_generator().seed_seq is self._numpy_seed:
+        if get_bit_generator().seed_seq is self._numpy_seed:
             self._seed_numpy()
         if "torch" in sys.modules and not self._has_seeded_torch:
             self._seed_torch(sys.modules["torch"])
@@ -66,13 +70,21 @@ class Generators:
 
     def _seed_python(self) -> None:
         random.seed(self._words("python").tobytes())
-        # Python cannot tell its seed. But `gauss` leaves a spare number in the state, which a new seed removes.
-        random.gauss(0, 1)
-        self._python_mark = random.getstate()[-1]
+        self._has_seeded_python = False
+
+    def _noting_seed(self, original: Any) -> Any:
+        def seed(*arguments: Any, **options: Any) -> None:
+            self._has_seeded_python = True
+            original(*arguments, **options)
+
+        # By this name, pickle finds it.
+        seed.__module__ = "random"
+        seed.__qualname__ = "seed"
+        return seed
 
     def _seed_numpy(self) -> None:
         self._numpy_seed = np.random.SeedSequence(self._words("numpy"))
-        np.random.set_bit_generator(np.random.MT19937(self._numpy_seed))
+        set_bit_generator(np.random.MT19937(self._numpy_seed))
 
     def _seed_torch(self, torch: Any) -> None:
         from .._model.generators import fill_torch
@@ -97,15 +109,31 @@ class Generators:
 
     @contextlib.contextmanager
     def _secret_numpy(self) -> Iterator[None]:
-        generator = np.random.get_bit_generator()
+        generator = get_bit_generator()
         state = np.random.get_state(legacy=False)
         self._noise_draws += 1
-        np.random.set_bit_generator(np.random.MT19937(self._words("noise", self._noise_draws)))
+        set_bit_generator(np.random.MT19937(self._words("noise", self._noise_draws)))
         try:
             yield
         finally:
-            np.random.set_bit_generator(generator)
+            set_bit_generator(generator)
             np.random.set_state(state)
+
+
+def warn_of_unseeded_generators(directory: str) -> None:
+    """Every site repeats a simulation's script. A common seed instead would give away noise that clients draw."""
+
+    def entropy(bits: int) -> int:
+        # Libraries ask for entropy when they are imported, and so does RandomState even with a seed.
+        caller = sys._getframe(1).f_code
+        if caller.co_filename.startswith(f"{directory}/") and "default_rng" in caller.co_names:
+            warn(
+                "the script has made a NumPy generator without a seed, so it draws other numbers at each site: give "
+                "it a seed if it splits the data"
+            )
+        return secrets.randbits(bits)
+
+    vars(np.random.bit_generator)["randbits"] = entropy
 
 
 # The modules and names of the global generators.

@@ -138,4 +138,5 @@ def fit_result(content: RecordDict) -> FitRes:
         return compat.recorddict_to_fitres(content, keep_input=True)
     # The reply has no metrics of the client.
     (arrays,) = content.array_records.values()
-    return FitRes(OK, compat.arrayrecord_to_parameters(arrays, keep_input=True), num_examples=1, metrics={})
+    weight = content["metrics"]["num-examples"]
+    return FitRes(OK, compat.arrayrecord_to_parameters(arrays, keep_input=True), num_examples=weight, metrics={})

@@ -11,6 +11,7 @@ import gc
 import io
 import multiprocessing
 import os
+import pickle
 import signal
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -66,6 +67,20 @@ class Failure:
         raise output.ClientError(self._message, self._traceback, self._is_os_error) from cause
 
 
+class PlainPickler(pickle.Pickler):
+    """As on Flower's links, a text or number loses its subclass, such as an enumeration of one script."""
+
+    def reducer_override(self, value: Any) -> Any:
+        if isinstance(value, str):
+            return str, ("".join(value),)
+        return next(((kind, (kind(value),)) for kind in (int, float) if isinstance(value, kind)), NotImplemented)
+
+
+def send(connection: Connection, value: object) -> None:
+    PlainPickler(file := io.BytesIO()).dump(value)
+    connection.send_bytes(file.getvalue())
+
+
 class ClientProcess:
     """Starts the process, which ends at the latest with this one.
 
@@ -104,7 +119,7 @@ class ClientProcess:
 
     def _exchange(self, call: Call | None) -> Any:
         try:
-            self._connection.send(call)
+            send(self._connection, call)
             answer, new_warnings = self._connection.recv()
         except (EOFError, OSError):
             self._follow_death()
@@ -181,7 +196,7 @@ class Service:
             os._exit(0)
 
     def _send(self, answer: Answer | Failure | None) -> None:
-        self._connection.send((answer, warnings))
+        send(self._connection, (answer, warnings))
         warnings.clear()
 
 

@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import importlib.util
 import os
-import random
 import sys
 from types import ModuleType
 from typing import Any
-
-import numpy as np
 
 from .._node.bridge import Bridge
 from .._versions import check_version
@@ -38,8 +35,6 @@ def serve(bridge: Bridge, directory: str, arguments: list[str], workspace: dict[
         app = kind(settings)
     grid.set_identity()
     client = ClientProcess(app.run_client, (settings.secret or bridge.seed, settings.random_stream))
-    # Each site repeats the app's server, which may split the data. NumPy takes the seeds of new generators from here.
-    vars(np.random.bit_generator)["randbits"] = random.Random(bridge.seed).getrandbits
     with output.fatal_errors():
         site = Site(bridge, app, client)
         observation.install(site)

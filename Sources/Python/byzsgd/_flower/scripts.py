@@ -22,7 +22,7 @@ from .._errors import ProgramError, UnsupportedError, warn
 from .._node.workspace import making_room
 from . import legacy
 from .app import App
-from .generators import pickled_without_generators
+from .generators import pickled_without_generators, warn_of_unseeded_generators
 from .output import of_other_version, refuse
 from .process import Service
 from .settings import Settings
@@ -125,6 +125,10 @@ class Scripts(App):
 class SimulationScript(Scripts):
     """A script that calls `start_simulation` or `run_simulation`. As with Ray, each message gets a pickled client."""
 
+    def run_server(self, site: Site) -> None:
+        warn_of_unseeded_generators(self.settings.directory)
+        super().run_server(site)
+
     def _simulate(self, client: ClientApp, count: int) -> None:
         self._note_start()
         self._client = client
@@ -137,12 +141,13 @@ class SimulationScript(Scripts):
             warn(f"{mismatch}, so the data of the other clients are not used: make the numbers equal")
 
     def client_source(self) -> Any:
-        # Ray's processes inherit the last three.
-        return pickled_without_generators(self._client), dict(os.environ), sys.path, os.getcwd()
+        # Ray's processes inherit all but the first.
+        return pickled_without_generators(self._client), sys.argv, dict(os.environ), sys.path, os.getcwd()
 
     def run_client(self, service: Service) -> None:
         def load(source: Any) -> ClientApp:
-            pickled, variables, path, directory = source
+            pickled, arguments, variables, path, directory = source
+            sys.argv[:] = arguments
             os.environ.update(variables)
             sys.path[:] = path
             os.chdir(directory)

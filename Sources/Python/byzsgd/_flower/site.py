@@ -218,5 +218,5 @@ def compare_initial(own: Arrays, of_servers: Arrays) -> None:
     if not all(np.allclose(own[name], of_servers[name], rtol=0.01, atol=1e-6) for name in own):
         warn(
             "the app draws another initial model at each start, so servers may begin with different ones: give its "
-            "generator a seed, as in keras.utils.set_random_seed(0)"
+            "generator a seed, as in np.random.default_rng(0) or keras.utils.set_random_seed(0)"
         )

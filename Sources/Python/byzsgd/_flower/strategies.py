@@ -89,9 +89,7 @@ def exempt_from_watching(kind: type, name: str) -> None:
 
 def take_momentum(strategy: Any) -> float:
     """Turns FedAvgM into FedAvg, and returns the momentum that the run's servers must apply instead; 0 for others."""
-    is_fedavgm = any(
-        kind.__name__ == "FedAvgM" and is_of_flower(kind) for kind in type(strategy).mro()
-    )
+    is_fedavgm = any(kind.__name__ == "FedAvgM" and is_of_flower(kind) for kind in type(strategy).mro())
     if not is_fedavgm or strategy.server_learning_rate != 1:
         return 0
     strategy.server_opt = False

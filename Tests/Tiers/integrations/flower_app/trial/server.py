@@ -42,7 +42,7 @@ def main(grid, context):
     if config["quirk"] == "trees":
         model = {"0": np.zeros(0, np.uint8)}
     if config["quirk"] == "unseeded":
-        model["weight"] = np.random.default_rng(os.getpid()).normal(size=model["weight"].shape)
+        model["weight"] = np.random.default_rng().normal(size=model["weight"].shape)
     result = STRATEGIES[config["strategy"]]().start(
         grid,
         ArrayRecord({name: Array(array) for name, array in model.items()}),
