@@ -17,6 +17,14 @@ def program(work, **options):
     return loop
 
 
+def program_with_examples(count):
+    def work(task):
+        assign(task)
+        task.training_examples = count
+
+    return program(work)
+
+
 def assign(task):
     task.gradient["w"] = task.parameters["w"] + 1
 
@@ -86,3 +94,16 @@ def test_a_state_belongs_to_its_step(tmp_path):
 
     with Node(program(count), state=str(tmp_path)) as node:
         assert [node.gradient(np.zeros(4), step)[0][0] for step in (0, 1, 2, 3, 2, 0)] == [1, 2, 3, 4, 3, 1]
+
+
+@pytest.mark.parametrize("count", [0, np.int64(64)])
+def test_the_number_of_examples_is_the_weight(count):
+    with Node(program_with_examples(count)) as node:
+        node.begin_gradient(np.zeros(4))
+        assert node.answer()["weight"] == count
+
+
+@pytest.mark.parametrize("count", [-4, 0.5, float("nan")])
+def test_an_impossible_number_of_examples_is_named(count):
+    with Node(program_with_examples(count)) as node, pytest.raises(Failed, match="must be a whole number"):
+        node.gradient(np.zeros(4))

@@ -194,7 +194,11 @@ class GradientTask:
         """
         if not self.is_final:
             self._gradient.check()
-        count = None if self.training_examples is None else int(self.training_examples)
+        count = self.training_examples
+        if count is not None:
+            if not 0 <= count < 2**48 or count % 1:
+                raise ProgramError(f"task.training_examples must be a whole number from 0 to 2^48, not {count}")
+            count = int(count)
         self._bridge.answer_gradient(self._request, GradientAnswer(finite(loss), self._validation, count, weight=count))
 
 
