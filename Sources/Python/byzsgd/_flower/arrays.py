@@ -173,7 +173,7 @@ def roles_of(arrays: Arrays, patterns: Mapping[str, str], is_weighted: bool = Fa
         raise ProgramError(
             f"the arrays have no names, and {some(undecided)} may be means and variances of a normalisation, which an "
             f"attacker can ruin unless they get medians. If there are none, set model.roles to {{'*': {TRAINED}}}. "
-            f"Otherwise give all that are in doubt medians, by adding this to model: roles: {{{line}}}"
+            f"Otherwise add this line to the topology's model: roles: {{{line}}}"
         )
     return roles
 

@@ -147,7 +147,7 @@ class DryRun(Rounds):
         ]
         key = self._progress.weight_key
         has_weights = self._progress.is_weighted and (key is not None or weight_in(content, None) is not None)
-        weights = [1 + index * has_weights for index in range(len(replies))]
+        weights = [index + 1 if has_weights else 1 for index in range(len(replies))]
         for reply, weight in zip(replies, weights):
             set_weight(reply.content, key, weight)
         self._plain_mean = self._shifted(shifts.mean()) if has_weights else None

@@ -141,7 +141,7 @@ class SimulationScript(Scripts):
             warn(f"{mismatch}, so the data of the other clients are not used: make the numbers equal")
 
     def client_source(self) -> Any:
-        # Ray's processes inherit all but the first.
+        # Ray's processes inherit the script's arguments, variables, module path and directory.
         return pickled_without_generators(self._client), sys.argv, dict(os.environ), sys.path, os.getcwd()
 
     def run_client(self, service: Service) -> None:

@@ -301,7 +301,7 @@ def count_examples(batches: Any) -> int | None:
     """The number of examples in a pass of a DataLoader; None for a stream, or a loader that may keep it private."""
     # The loaders of Opacus have no fixed batch size.
     if getattr(batches, "batch_size", None) is None:
-        # That of Hugging Face's Trainer has it here.
+        # The loader of Hugging Face's Trainer keeps its batch size and its sampler in a batch sampler.
         batches = getattr(batches, "batch_sampler", None)
     if getattr(batches, "batch_size", None) is None:
         return None
