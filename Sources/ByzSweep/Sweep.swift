@@ -27,6 +27,8 @@ public final class Sweep {
   private var waiting: ArraySlice<SweptRun>
   private var running: [(run: SweptRun, process: ChildProcess)] = []
   private var progress: SweepProgress
+  /// False in a task of a `JobArray`, which knows only its own runs.
+  private var writesTable = true
 
   /// - Parameters:
   ///   - combinations: the combinations of `grid` to run.
@@ -62,12 +64,7 @@ public final class Sweep {
     self.sources = sources
     func row(_ combination: Grid.Combination) -> SweepRow {
       var row = SweepRow(combination, as: kind, by: program.digest, importing: sources)
-      // A real run may have failed because the host was busy. A simulated run would fail again.
-      if let run = row.run, let summary = directory.result(of: run),
-        kind == .simulated || summary.outcome != .failed
-      {
-        row.state = .ended(summary)
-      }
+      if let summary = row.run.flatMap(directory.reusableResult) { row.state = .ended(summary) }
       return row
     }
     rows = combinations.map(row)
@@ -82,7 +79,8 @@ public final class Sweep {
     var seen: Set<String> = []
     let runs = rows.filter { row in row.run.map { seen.insert($0.id).inserted } ?? false }
     let waiting = runs.filter { $0.summary == nil }.compactMap(\.run)
-    return (waiting[...], SweepProgress(total: runs.count, finishedBefore: runs.count - waiting.count, jobs: jobs))
+    let finished = runs.count - waiting.count
+    return (waiting[...], SweepProgress(total: runs.count, finishedBefore: finished, execution: "\(jobs) at once"))
   }
 
   /// The other combinations that have a result, which stays in `results.csv`.
@@ -115,15 +113,31 @@ public final class Sweep {
   /// Runs everything, writes the results after each run, prints the table, and returns the exit status: a failure if a
   /// run failed. Diverged runs are results.
   ///
+  /// - Parameter script: a script for `sbatch` whose tasks call `run(task:of:)`; nil to run everything here.
   /// - Precondition: runs on the main thread, since the processes end with their parent thread.
-  public func run() throws -> Int32 {
+  public func run(submitting script: String? = nil) throws -> Int32 {
     try supervising { interruption in
-      try runWaiting(interruption)
+      try begin()
+      if let script { try follow(script, interruption) } else { try work(interruption) }
       ResultFile.write(.directory, RunDirectory.shown(directory.path))
       let paths =
         "results: \(RunDirectory.shown(directory.results))\ntable:   \(RunDirectory.shown(directory.table))\n\n"
       let table = SweepTable(rows, of: grid).text(as: format)
       try StandardOutput.write(Data((format == .markdown ? paths + table : table).utf8))
+      return status(interruption)
+    }
+  }
+
+  /// Makes the runs of one of `count` tasks of a job array, and returns the exit status. Writes no table.
+  public func run(task: Int, of count: Int) throws -> Int32 {
+    // Ids are hashes, so their order spreads slow and fast runs over the tasks.
+    let ids = Set(rows.compactMap { $0.run?.id }).sorted()
+    let own = Set(stride(from: task, to: ids.count, by: count).map { ids[$0] })
+    rows.removeAll { !own.contains($0.run?.id ?? "") }
+    (waiting, progress) = Self.queue(rows, jobs: jobs)
+    writesTable = false
+    return try supervising { interruption in
+      try work(interruption)
       return status(interruption)
     }
   }
@@ -137,7 +151,8 @@ public final class Sweep {
     for run in added.compactMap(\.run) { try sources.add(run.topology) }
     rows += added
     (waiting, progress) = Self.queue(added, jobs: jobs)
-    try runWaiting(interruption)
+    try begin()
+    try work(interruption)
   }
 
   /// Watches signals and the processes of the runs during `body`, which must run on the main thread.
@@ -153,7 +168,7 @@ public final class Sweep {
     return try body(interruption)
   }
 
-  private func runWaiting(_ interruption: Interruption) throws {
+  private func begin() throws {
     directory.clean()
     let invalid = rows.count { $0.run == nil }
     if invalid > 0 { display.show("\(invalid) of \(rows.count) combinations are invalid; results.csv says why") }
@@ -168,23 +183,43 @@ public final class Sweep {
       display.show("results of another grid, program or kind of run were moved to \(name)")
     }
     try directory.write(rows + excluded, of: grid)
-    try work(interruption)
-    display.finish()
-    if interruption.isRaised {
-      end()
-      // Some runs may have completed meanwhile.
-      try noteExits(isInterrupted: true)
-    }
   }
 
   private func work(_ interruption: Interruption) throws {
     while !interruption.isRaised {
+      try noteExits()
       try startRuns()
-      if running.isEmpty { return }
+      if running.isEmpty { break }
       display.show(progress: progress.line)
       _ = wake.wait(timeout: .now() + .milliseconds(Display.refreshMilliseconds))
-      try noteExits(isInterrupted: interruption.isRaised)
     }
+    display.finish()
+    end()
+    // Slurm signals the runs' programs, too. What these runs report is then not their result.
+    for (run, _) in running { directory.discard(run) }
+  }
+
+  /// Submits a job array, and records its results until none is missing or it has ended.
+  private func follow(_ script: String, _ interruption: Interruption) throws {
+    if waiting.isEmpty { return }
+    let path = "\(directory.tasks)/job.sh"
+    try replaceFile(at: path, with: Data(script.utf8))
+    let array = try JobArray(submitting: path)
+    defer { array.cancel() }
+    progress.execution = "job \(array.id) of Slurm"
+    var hasEnded = false
+    while !waiting.isEmpty, !hasEnded, !interruption.isRaised {
+      display.show(progress: progress.line)
+      let next = DispatchTime.now() + .seconds(JobArray.pollSeconds)
+      while !interruption.isRaised, wake.wait(timeout: next) == .success {}
+      hasEnded = try array.hasEnded()
+      for run in waiting {
+        guard let summary = hasEnded ? directory.result(of: run) : directory.reusableResult(of: run) else { continue }
+        waiting.removeAll { $0.id == run.id }
+        try note(.ended(summary), of: run)
+      }
+    }
+    display.finish()
   }
 
   private func startRuns() throws {
@@ -210,8 +245,7 @@ public final class Sweep {
 // MARK: - Results
 
 extension Sweep {
-  /// - Parameter isInterrupted: whether the user stopped the sweep, so that missing results are no failures.
-  private func noteExits(isInterrupted: Bool) throws {
+  private func noteExits() throws {
     for (_, process) in running { process.reap() }
     let ended = running.filter { !$0.process.isRunning }
     running.removeAll { !$0.process.isRunning }
@@ -222,8 +256,6 @@ extension Sweep {
         directory.discard(run)
       } else if let summary = try directory.moveToFinished(run, keepingNodes: keepsNodes) {
         try note(.ended(summary), of: run)
-      } else if isInterrupted {
-        directory.discard(run)
       } else {
         let log = directory.log(of: run)
         let exitText = "its process \(process) without a result"
@@ -235,7 +267,7 @@ extension Sweep {
         change = change ?? changeOfSources(of: run)
       }
     }
-    if let change, !isInterrupted { throw change }
+    if let change { throw change }
   }
 
   private static func date(of path: String) -> Date? {
@@ -255,7 +287,7 @@ extension Sweep {
 
   private func note(_ state: SweepRow.State, of run: SweptRun) throws {
     for index in rows.indices where rows[index].run?.id == run.id { rows[index].state = state }
-    try directory.write(rows + excluded, of: grid)
+    if writesTable { try directory.write(rows + excluded, of: grid) }
     guard let row = rows.first(where: { $0.run?.id == run.id }) else { return }
     progress.note("\(text(of: run)): \(row.result)")
     display.show(progress: progress.line, isMilestone: true)
@@ -278,7 +310,12 @@ extension Sweep {
       let again = isTriedAgain ? "; repeat the command to retry them" : ""
       display.show("\(failed) of \(all) runs failed; results.csv says why\(again)")
     }
-    return failed > 0 ? ExitStatus.failed : ExitStatus.completed
+    if ended < all {
+      display.show(
+        "the job ended with \(ended) of \(all) runs finished; see the logs in \(RunDirectory.shown(directory.tasks)), and "
+          + "repeat the command to continue")
+    }
+    return failed > 0 || ended < all ? ExitStatus.failed : ExitStatus.completed
   }
 
   private func count(where isCounted: (SweepRow) -> Bool) -> Int {

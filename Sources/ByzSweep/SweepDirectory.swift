@@ -10,13 +10,19 @@ import Foundation
 
 /// The directory of a sweep, locked by it: its results, and a directory for each finished run in `runs`.
 ///
-/// Unfinished runs are in the directory `running`, so those in `runs` are complete.
+/// Unfinished runs are in the directory `running`, or in `tasks` for a `JobArray`, so those in `runs` are complete.
 public final class SweepDirectory {
   public let path: String
+  /// The directory of this process's unfinished runs.
+  private let running: String
 
   /// Creates the directory at the absolute `path`, or opens it if a sweep created it.
-  public init(path: String) throws(Failure) {
+  ///
+  /// - Parameter task: the index of this process in a `JobArray`. A task takes no lock, and must write only runs.
+  public init(path: String, task: Int? = nil) throws(Failure) {
     self.path = path
+    // A repeated task may run while its predecessor still does.
+    running = task.map { "\(path)/tasks/\($0)-\(UUID().uuidString.prefix(8))" } ?? "\(path)/running"
     func failure(_ reason: String) -> Failure {
       Failure(description: "cannot write the sweep's directory \(path): \(reason); name one with --directory")
     }
@@ -28,12 +34,13 @@ public final class SweepDirectory {
       throw failure("it is not empty, and no sweep created it")
     }
     // The directory may be untrusted. Links could redirect files elsewhere.
-    for subdirectory in ["runs", "running"] {
+    for subdirectory in ["runs", "running", "tasks"] {
       var status = stat()
       guard lstat("\(path)/\(subdirectory)", &status) != 0 || status.st_mode & S_IFMT != S_IFLNK else {
         throw failure("\(subdirectory) in it is a link")
       }
     }
+    guard task == nil else { return }
     let isTaken: Bool
     do { isTaken = try FileLock(path: "\(path)/\(Self.lockName)").take() } catch {
       throw failure((error as? WriteFailure)?.reason ?? "\(error)")
@@ -45,10 +52,12 @@ public final class SweepDirectory {
 
   public var results: String { "\(path)/results.csv" }
   public var table: String { "\(path)/table.md" }
+  /// The directory for the script and the logs of a `JobArray`.
+  public var tasks: String { "\(path)/tasks" }
 
   func finished(_ run: SweptRun) -> RunDirectory { RunDirectory(path: "\(path)/runs/\(run.id)", beneath: path) }
 
-  private func workingDirectory(of run: SweptRun) -> String { "\(path)/running/\(run.id)" }
+  private func workingDirectory(of run: SweptRun) -> String { "\(running)/\(run.id)" }
 
   func topology(of run: SweptRun) -> String { "\(workingDirectory(of: run))/topology.yaml" }
 
@@ -60,13 +69,18 @@ public final class SweepDirectory {
 extension SweepDirectory {
   func result(of run: SweptRun) -> RunSummary? { Self.readSummary(in: finished(run)) }
 
+  /// A real run may have failed because the host was busy. A simulated run would fail again.
+  func reusableResult(of run: SweptRun) -> RunSummary? {
+    result(of: run).flatMap { run.kind == .simulated || $0.outcome != .failed ? $0 : nil }
+  }
+
   func hasResult(of run: SweptRun) -> Bool { Self.readSummary(in: runDirectory(of: run)) != nil }
 
   private static func readSummary(in directory: RunDirectory) -> RunSummary? {
     directory.readSummary().flatMap { $0.outcome != .interrupted ? $0 : nil }
   }
 
-  func clean() { try? FileManager.default.removeItem(atPath: "\(path)/running") }
+  func clean() { try? FileManager.default.removeItem(atPath: running) }
 
   /// - Parameter copy: the topology of `run`, with the paths of the code that it executes.
   func prepare(_ run: SweptRun, with copy: Topology) throws {
@@ -115,9 +129,11 @@ extension SweepDirectory {
     try Data(run.topology.computing(with: model).yaml.utf8).write(to: URL(filePath: made.topology))
     if !keepingNodes { try thin(run, in: made) }
     try files.createDirectory(atPath: "\(path)/runs", withIntermediateDirectories: true)
-    // Replaces an unreadable result.
-    try? files.removeItem(atPath: finished(run).path)
-    try files.moveItem(atPath: made.path, toPath: finished(run).path)
+    // Renaming fails if a result is there. It stays if another task has made it, and is replaced if it is of no use.
+    if rename(made.path, finished(run).path) != 0, reusableResult(of: run) == nil {
+      try? files.removeItem(atPath: finished(run).path)
+      try files.moveItem(atPath: made.path, toPath: finished(run).path)
+    }
     discard(run)
     return summary
   }
@@ -125,7 +141,7 @@ extension SweepDirectory {
   func discard(_ run: SweptRun) {
     try? FileManager.default.removeItem(atPath: workingDirectory(of: run))
     // Removes the directory only if it is empty.
-    rmdir("\(path)/running")
+    rmdir(running)
   }
 
   /// Renames the results and the table if they contain runs that are not in `known`, such as those of another program.

@@ -5,7 +5,8 @@ import Foundation
 struct SweepProgress {
   let total: Int
   let finishedBefore: Int
-  let jobs: Int
+  /// How the runs are made, such as `3 at once`.
+  var execution: String
   private let started = MonotonicTime.now
   private(set) var ended = 0
   /// The result of the latest run, and the estimated time for the others.
@@ -28,7 +29,7 @@ struct SweepProgress {
   }
 
   var line: String {
-    (["\(finishedBefore + ended) of \(total) runs, \(jobs) at once"] + latest).joined(separator: "; ")
+    (["\(finishedBefore + ended) of \(total) runs, \(execution)"] + latest).joined(separator: "; ")
   }
 
   static func text(seconds: Double) -> String {

@@ -263,9 +263,9 @@ import Testing
   // MARK: - Progress
 
   @Test func progress() {
-    var progress = SweepProgress(total: 5, finishedBefore: 2, jobs: 3)
+    var progress = SweepProgress(total: 5, finishedBefore: 2, execution: "3 at once")
     #expect(progress.previous == "2 of 5 runs already have results")
-    #expect(SweepProgress(total: 5, finishedBefore: 0, jobs: 3).previous == nil)
+    #expect(SweepProgress(total: 5, finishedBefore: 0, execution: "").previous == nil)
     #expect(progress.line == "2 of 5 runs, 3 at once")
     progress.note("seed 2: accuracy 0.9611")
     #expect(progress.line == "3 of 5 runs, 3 at once; seed 2: accuracy 0.9611; 0 s left")

@@ -150,12 +150,12 @@ import Testing
       "--metrics", "0.0.0.0:9000", "--page", "--tensorboard", "/boards", "--json", "--slurm", "-p gpu -t 5", "--port",
       "9")
     let lines = good.output.split(separator: "\n", omittingEmptySubsequences: false)
-    #expect(lines.prefix(3) == ["#!/bin/sh", "#SBATCH --job-name=quadratic", "#SBATCH --nodes=2"], "\(good.errors)")
+    #expect(lines.prefix(3) == ["#!/bin/sh", "#SBATCH --requeue", "#SBATCH --open-mode=append"], "\(good.errors)")
     let words = [
       "launch \(quadratic) --over slurm --set 'training={steps: 3}' --fault worker-1=none",
       "--slurm '-p gpu -t 5' --port 9 --metrics 0.0.0.0:9000 --page --tensorboard /boards --json",
     ]
-    #expect(lines[3...5] == ["#SBATCH --requeue", "#SBATCH --open-mode=append", "#SBATCH -p gpu -t 5"])
+    #expect(lines[3...5] == ["#SBATCH --job-name=quadratic", "#SBATCH --nodes=2", "#SBATCH -p gpu -t 5"])
     #expect(lines[6].hasSuffix(" " + words.joined(separator: " ")), "\(lines[6])")
   }
 }

@@ -306,6 +306,23 @@ import Testing
     }
   }
 
+  @Test func tasksOfAnArrayMakeEachRunOnceAlthoughTheyAreRepeated() throws {
+    let path = try grid("{training.steps: [20], seed: [1, 2, 3, 4]}")
+    let command = ["sweep", path, "--directory", directory, "--over", "slurm", "--hosts", "2"]
+    #expect(try Running(command + ["--script"]).wait().output.contains("#SBATCH --array=0-1\n"))
+    func run(tasks: String...) throws -> [Int32] {
+      try tasks.map { try Running(command + ["--task", $0]) }.map { try $0.wait().status }
+    }
+    #expect(try run(tasks: "0", "0", "2") == [0, 0, 64])
+    let first = try times()
+    #expect(first.count == 2)
+    #expect(try run(tasks: "0", "1") == [0, 0])
+    #expect(try times().filter { first[$0.key] != nil } == first)
+    #expect(try Running(command).wait().errors.contains("4 of 4 runs already have results"))
+    #expect(try sweep(path, in: temporary["local"]).status == 0)
+    #expect(try results() == results(in: temporary["local"]))
+  }
+
   /// No launcher and no node outlives a sweep that is terminated or killed.
   @Test(arguments: [SIGTERM, SIGKILL]) func nothingOutlivesASweep(signal: Int32) throws {
     let path = try grid("{training.steps: [1000000000]}")

@@ -89,11 +89,9 @@ extension RunLaunch {
     arguments += options.views.page ? ["--page"] : []
     if let path = options.views.tensorboard { arguments += ["--tensorboard", RunDirectory.absolute(path)] }
     arguments += (options.terminal.quiet ? ["--quiet"] : []) + (options.terminal.json ? ["--json"] : [])
-    // sbatch uses the last value of an option.
-    let settings = ["--job-name=\(topology.name)", "--nodes=\(count)", "--requeue", "--open-mode=append", reach.slurm]
-    let lines = ["#!/bin/sh"] + settings.compactMap { $0.map { "#SBATCH \($0)" } }
-    return try finish(
-      printing: (lines + ["exec \(arguments.map(\.shellQuoted).joined(separator: " "))\n"]).joined(separator: "\n"))
+    let settings = ["--job-name=\(topology.name)", "--nodes=\(count)", reach.slurm]
+    let command = "exec \(arguments.map(\.shellQuoted).joined(separator: " "))"
+    return try finish(printing: Allocation.script(options: settings, command: command))
   }
 }
 

@@ -25,6 +25,15 @@ package struct Allocation {
     ProcessInfo.processInfo.environment["SLURM_RESTART_COUNT"].flatMap { Int($0) } ?? 0 > 0
   }
 
+  /// The CPUs that the job has on this host; nil outside of an allocation.
+  package static var processors: Int? { ProcessInfo.processInfo.environment["SLURM_CPUS_ON_NODE"].flatMap { Int($0) } }
+
+  /// A script for `sbatch` that may be requeued. Of two `options` with the same name, the last one counts.
+  package static func script(options: [String?], command: String) -> String {
+    let settings = ["--requeue", "--open-mode=append"] + options.compactMap(\.self)
+    return "#!/bin/sh\n\(settings.map { "#SBATCH \($0)\n" }.joined())\(command)\n"
+  }
+
   /// The port of server-0 in `job`. Jobs with near numbers get different blocks of 16 ports between 10000 and 32400,
   /// below those that Linux assigns to outgoing connections.
   ///

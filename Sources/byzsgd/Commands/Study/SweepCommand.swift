@@ -20,8 +20,8 @@ struct SweepCommand: Command {
       after an interrupt, run the same command again. It skips finished runs, unless their topology or program has \
       changed.
 
-      Exit status: 0 if every run completed or diverged (divergence counts as a result); 1 if a run failed; 64 for \
-      wrong usage, or an invalid grid or topology; 130 after an interrupt.
+      Exit status: 0 if every run completed or diverged (divergence counts as a result); 1 if a run failed or is \
+      missing; 64 for wrong usage, or an invalid grid or topology; 130 after an interrupt.
       """)
 
   @Argument(help: "The grid, a YAML file.", completion: .file(extensions: ["yaml", "yml"]), transform: pathOrExample)
@@ -43,7 +43,7 @@ struct SweepCommand: Command {
   @Flag(help: "Start a process for each node, instead of simulating the runs.")
   var processes = false
 
-  @Option(help: "The number of concurrent runs. Default: the number of CPUs; 1 with --processes.")
+  @Option(help: "The number of concurrent runs on a host. Default: the number of CPUs; 1 with --processes.")
   var jobs: Int?
 
   @Option(help: "The directory of the sweep. Default: runs/NAME-sweep.", completion: .directory)
@@ -60,21 +60,27 @@ struct SweepCommand: Command {
   @Flag(help: "Show no progress.")
   var quiet = false
 
+  @OptionGroup(title: "Slurm") var array: JobArrayOptions
+
   func perform() throws -> Int32 {
+    try array.check()
     let (grid, combinations, others) = try read()
     let kind = processes ? RunKind.processes : .simulated
-    let jobs = jobs ?? (processes ? 1 : HostLimits.current.processors)
+    let jobs = jobs ?? (processes ? 1 : min(HostLimits.current.processors, Allocation.processors ?? .max))
     try require((1...1000).contains(jobs), "--jobs must be from 1 to 1000")
     try require(directory?.isEmpty != true, "--directory is empty; name a directory")
     let path = RunDirectory.absolute(directory ?? "runs/\(grid.name)-sweep")
+    let destination = try checkingUsage { try SweepDirectory(path: path, task: array.task) }
     let sweep = try checkingUsage {
       try Sweep(
         combinations, besides: others, of: grid, as: kind, jobs: jobs, keepsNodes: keep, format: format,
-        directory: SweepDirectory(path: path), executable: runningProgram(),
-        display: Display(isQuiet: quiet))
+        directory: destination, executable: runningProgram(), display: Display(isQuiet: quiet))
     }
+    if let task = array.task, let count = array.taskCount { return try sweep.run(task: task, of: count) }
     try checkingUsage { try sweep.checkPrograms() }
-    return try sweep.run()
+    let script = try array.batchScript(loggingTo: destination.tasks)
+    if let script, array.script { return try finish(printing: script) }
+    return try sweep.run(submitting: script)
   }
 
   /// The grid, the selected combinations, and the others.
