@@ -173,6 +173,7 @@ import Testing
     #expect(diagnosis.holdUp == nil)
     #expect(diagnosis.times.upperBound - diagnosis.times.lowerBound <= 200)
     #expect(diagnosis.incidents.lines(under: "incidents", atMost: 5).contains { $0.contains("worker-0 was paused") })
-    #expect(Timeline(diagnosis, isLive: true)?.markup.text.contains("<script>") == false)
+    let run = RunHistory(of: topology, in: RunDirectory(path: "/nonexistent"))
+    #expect(Timeline(diagnosis, of: run)?.markup.text.contains("<script>") == false)
   }
 }

@@ -25,8 +25,8 @@ import Testing
     for shown in [live, try Viewers.pageInBrowser("file://\(report)")] {
       let figure = try #require(shown.firstMatch(of: /<figure id="loss">.*?<\/figure>/.dotMatchesNewlines()))
       #expect(figure.output.contains("Last: \(String(format: "%.4g", loss))."))
-      // A line for each honest server, with a point for each evaluation.
-      let lines = figure.output.matches(of: /<path class="line[^>]* d="([^"]*)"/)
+      // After the legend, a line for each honest server, with a point for each evaluation.
+      let lines = figure.output.matches(of: /<path class="line[^>]* d="([^"]*)"/).dropFirst(4)
       #expect(lines.count == 4, "\(figure.output)")
       #expect(lines.allSatisfy { $0.1.matches(of: /[ML]/).count == 10 }, "\(figure.output)")
     }

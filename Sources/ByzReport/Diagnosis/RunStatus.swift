@@ -37,8 +37,9 @@ package struct RunStatus: Encodable {
 
   private static let maxIncidentLines = 10
 
-  package init(of run: RunHistory) {
-    let diagnosis = run.diagnosis()
+  package init(of run: RunHistory) { self.init(of: run, run.diagnosis()) }
+
+  init(of run: RunHistory, _ diagnosis: Diagnosis) {
     name = run.name
     site = run.site
     step = run.summary?.steps ?? run.step

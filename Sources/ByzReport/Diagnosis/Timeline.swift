@@ -9,10 +9,11 @@ struct Timeline {
   private let nodes: [NodeID]
   private let axis: Axis
   private let unit: (seconds: Double, name: String)
+  private let labels: NodeLabels
+  private let left: Double
+  private var plotWidth: Double { Self.width - left - 20 }
 
   private static let width = 960.0
-  private static let left = 90.0
-  private static let plotWidth = width - left - 20
   private static let curveTop = 28.0
   private static let curveHeight = 60.0
   private static let rowsTop = curveTop + curveHeight + 10
@@ -22,14 +23,14 @@ struct Timeline {
   private static let maxTableRows = 100
 
   /// Nil if the run has had no incident.
-  ///
-  /// - Parameter isLive: whether the run still continues.
-  init?(_ diagnosis: Diagnosis, isLive: Bool) {
+  init?(_ diagnosis: Diagnosis, of run: RunHistory) {
     if diagnosis.incidents.isEmpty { return nil }
     self.diagnosis = diagnosis
-    self.isLive = isLive
+    isLive = run.summary == nil
     groups = IncidentGroup.groups(of: diagnosis.incidents)
     nodes = Set(diagnosis.incidents.map(\.node)).sorted()
+    labels = NodeLabels(run.topology)
+    left = max(90, labels.width(of: nodes))
     let seconds = max(1, diagnosis.times.upperBound - diagnosis.times.lowerBound)
     unit = seconds > 18_000 ? (3_600, "hours") : seconds > 600 ? (60, "minutes") : (1, "seconds")
     let length = seconds / unit.seconds
@@ -56,14 +57,14 @@ struct Timeline {
     let waits = diagnosis.periods.sorted { $0.key < $1.key }.flatMap(\.value).filter {
       $0.state == .waiting && !$0.isIncident
     }
-    var rows = nodes.map { node in (name: "\(node)", waits: waits.filter { $0.node == node }) }
+    var rows = nodes.map { node in (name: labels.name(of: node), waits: waits.filter { $0.node == node }) }
     let otherWaits = waits.filter { !nodes.contains($0.node) }
     if !otherWaits.isEmpty { rows.append(("other nodes", otherWaits)) }
     let bottom = top(ofRow: rows.count)
     let lanes = rows.enumerated().map { row, content -> Markup in
       """
-      <path class="lane" d="M\(Self.left) \(top(ofRow: row))h\(Self.plotWidth)v\(barHeight)H\(Self.left)z"/>\
-      <text x="\(Self.left - 6)" y="\(baseline(ofRow: row))" text-anchor="end">\(content.name)</text>\
+      <path class="lane" d="M\(left) \(top(ofRow: row))h\(plotWidth)v\(barHeight)H\(left)z"/>\
+      <text x="\(left - 6)" y="\(baseline(ofRow: row))" text-anchor="end">\(content.name)</text>\
       \(content.waits.map { bar($0, inRow: row) })
       """
     }
@@ -85,7 +86,7 @@ struct Timeline {
   private func baseline(ofRow row: Int) -> Double { top(ofRow: row) + barHeight / 2 + 3.5 }
 
   private func x(at time: Double) -> Double {
-    Self.left + Self.plotWidth * min(max(axis.position(of: (time - diagnosis.times.lowerBound) / unit.seconds), 0), 1)
+    left + plotWidth * min(max(axis.position(of: (time - diagnosis.times.lowerBound) / unit.seconds), 0), 1)
   }
 
   private func extent(of period: Period) -> Range<Double> {
@@ -93,7 +94,7 @@ struct Timeline {
   }
 
   private func legend(of states: [NodeState]) -> [Markup] {
-    var x = Self.left
+    var x = left
     return states.map { state in
       defer { x += 34 + Self.letterWidth * Double(state.label.count) }
       return """
@@ -105,13 +106,13 @@ struct Timeline {
 
   private func grid(to bottom: Double) -> Markup {
     let ticks = axis.ticks.map { tick -> Markup in
-      let x = Self.left + Self.plotWidth * axis.position(of: tick.value)
+      let x = left + plotWidth * axis.position(of: tick.value)
       return """
         <path class="rule" d="M\(x) \(Self.curveTop)V\(bottom)"/>\
         <text x="\(x)" y="\(bottom + 13)" text-anchor="middle">\(tick.text)</text>
         """
     }
-    let middle = Self.left + Self.plotWidth / 2
+    let middle = left + plotWidth / 2
     return "\(ticks)<text x=\"\(middle)\" y=\"\(bottom + 30)\" text-anchor=\"middle\">\(axis.title)</text>"
   }
 
@@ -126,8 +127,8 @@ struct Timeline {
     }
     return """
       <path class="line \(Tint.ink.name)" d="M\(points.joined("L"))"/>\
-      <text x="\(Self.left - 6)" y="\(Self.curveTop + 4)" text-anchor="end">step \(maxStep)</text>\
-      <text x="\(Self.left - 6)" y="\(base)" text-anchor="end">step 0</text>
+      <text x="\(left - 6)" y="\(Self.curveTop + 4)" text-anchor="end">step \(maxStep)</text>\
+      <text x="\(left - 6)" y="\(base)" text-anchor="end">step 0</text>
       """
   }
 

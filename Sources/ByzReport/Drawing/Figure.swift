@@ -11,6 +11,8 @@ struct Figure {
   var csv: String?
   /// Whether its file is for a paper: always on white, and without the title, which a caption replaces.
   var isForPrint = false
+  /// Whether a page folds it away, since few readers need it.
+  var isDetail = false
 
   var element: Markup {
     """
@@ -40,11 +42,13 @@ struct SVGDrawing {
   let height: Double
   var content: Markup
   var width = SVGDrawing.width
+  /// What only a page shows, above the content.
+  var overlay: Markup = ""
 
   func element(titled title: String) -> Markup {
     """
     <svg viewBox="0 0 \(width) \(height)" role="img" aria-label="\(title)" \
-    xmlns="http://www.w3.org/2000/svg">\(content)</svg>
+    xmlns="http://www.w3.org/2000/svg">\(content)\(overlay)</svg>
     """
   }
 }

@@ -14,12 +14,13 @@ struct Figures {
   var subject: RunHistory?
 
   var all: [Figure] {
-    let ofModel = ofRounds + [accuracy, loss] + metrics + [lowestRecall, epsilon]
+    let ofModel = ofRounds + [accuracy, loss, trainingLoss] + metrics + [lowestRecall, epsilon]
     // Real and virtual seconds cannot share an axis.
     let hasOneClock = Set(runs.compactMap(\.summary).map { $0.traceDigest == nil }).count <= 1
     let ofTime = hasOneClock ? [accuracyByTime, speed] : []
-    let ofNodes = [subject.flatMap(workers), noise, spread]
-    return (ofModel + ofNodes + ofTime + [subject.flatMap(traffic)]).compactMap(\.self)
+    var details = ([noise, spread] + ofTime + [subject.flatMap(traffic)]).compactMap(\.self)
+    for index in details.indices { details[index].isDetail = true }
+    return (ofModel + [subject.flatMap(workers)]).compactMap(\.self) + details
   }
 
   private var isOne: Bool { runs.count == 1 }
@@ -38,6 +39,38 @@ struct Figures {
 
   private var loss: Figure? {
     evaluations("loss", "Loss by step", "The mean loss on the test set; lower is better", \.loss)
+  }
+
+  private var trainingLoss: Figure? {
+    func points(_ worker: NodeHistory) -> [(x: Double, y: Double)] {
+      worker.losses.sorted.map { (Double($0.step), $0.value.value) }
+    }
+    // Single batches are too noisy to compare.
+    let longest = runs.map(\.step).max() ?? 0
+    let window = (Double(max(1, longest)) / 50).rounded(.up)
+    func smoothed(_ worker: NodeHistory) -> [(x: Double, y: Double)] {
+      points(worker).filter { $0.x <= Double(longest) }.grouped { ($0.x / window).rounded(.up) }
+        .map { ($0[$0.count - 1].x, mean(of: $0.map(\.y)) ?? 0) }
+    }
+    let lines =
+      isOne
+      ? nodeLines(runs[0].honestWorkers, smoothed)
+      : lines { $0.honestWorkers.flatMap { smoothed($0.history) }.combined { median(of: $0) } }
+    return figure(
+      "training-loss", "Training loss by step",
+      "The loss on a worker's own batches, as it reports it"
+        + (window > 1 ? ", averaged over \(readable(window)) steps. " : ". ")
+        + (isOne
+          ? "Workers with a fault in the topology are left out." : "A line is the median of a run's honest workers."),
+      lines, y: Axis("", lines.scale, for: lines.ys))
+  }
+
+  /// A line for each of these nodes of a single run.
+  private func nodeLines(
+    _ nodes: [(id: NodeID, history: NodeHistory)], _ points: (NodeHistory) -> [(x: Double, y: Double)]
+  ) -> [Chart.Line] {
+    let labels = NodeLabels(runs[0].topology)
+    return nodes.map { labels.line(of: $0.id, points($0.history)) }.filter { !$0.points.isEmpty }
   }
 
   private var metrics: [Figure?] {
@@ -70,13 +103,12 @@ struct Figures {
   ) -> Figure? {
     func x(_ step: Int, _ time: Double) -> Double { byTime ? time : Double(step) }
     let medians = runs.map { run in run.evaluations(value).map { (x: x($0.step, $0.time), y: $0.value) } }
-    func line(of id: NodeID, _ server: NodeHistory) -> Chart.Line {
-      let points = server.evaluations.sorted.compactMap { step, evaluation in
+    func points(_ server: NodeHistory) -> [(x: Double, y: Double)] {
+      server.evaluations.sorted.compactMap { step, evaluation in
         value(evaluation).map { (x: x(step, evaluation.time), y: $0) }
       }
-      return Chart.Line(owner: "\(id)", tint: .ofLine(0), points: points)
     }
-    let lines = isOne ? believable(runs[0].honestServers.map { line(of: $0.id, $0.history) }) : curves(medians)
+    let lines = isOne ? believable(nodeLines(runs[0].honestServers, points)) : curves(medians)
     let lasts = zip(runs, medians).compactMap { run, points -> String? in
       // The tables show the summary, which leaves lost servers out, and has the median of each class's recall.
       let summarized = run.summary.flatMap {
@@ -85,17 +117,15 @@ struct Figures {
       guard let last = summarized ?? points.last?.y else { return nil }
       return (isOne ? "" : "\(run.name): ") + (bounds == nil ? readable(last) : String(format: "%.4f", last))
     }
-    // One diverged run would flatten all others on a linear scale.
-    let isWide = lines.ys.allSatisfy { $0 > 0 } && (lines.ys.max() ?? 0) > 1000 * (lines.ys.min() ?? 0)
-    let scale = isWide ? Axis.Scale.logarithmic(hasZero: false) : .linear
-    let whose = isOne ? "Each honest server has a line" : "A line is the median of a run's honest servers"
+    let whose =
+      isOne ? "Servers with the same model have the same line" : "A line is the median of a run's honest servers"
     let end = lines.xs.max() ?? 0
     let marks = isOne && !byTime ? runs[0].memberRecords.map { Double($0.step) }.filter { $0 <= end } : []
     return figure(
       id, title,
       "\(what). \(whose)." + (lasts.isEmpty ? "" : " Last: \(lasts.joined(separator: ", ")).")
         + (marks.isEmpty ? "" : " Strokes mark changes of the members."), lines,
-      x: byTime ? "\(second)s" : "step", y: Axis("", scale, for: lines.ys, within: bounds), marks: marks)
+      x: byTime ? "\(second)s" : "step", y: Axis("", lines.scale, for: lines.ys, within: bounds), marks: marks)
   }
 
   /// Omits values far outside the range of most servers, since false values must not flatten the other lines.
@@ -106,8 +136,9 @@ struct Figures {
     else { return [] }
     let maximum = 10 * max(abs(top), abs(bottom))
     return servers.map { server in
-      let points = server.points.filter { 0...max(2 * end, 0) ~= $0.x && abs($0.y) <= maximum }
-      return Chart.Line(owner: server.owner, tint: server.tint, points: points)
+      var line = server
+      line.points = server.points.filter { 0...max(2 * end, 0) ~= $0.x && abs($0.y) <= maximum }
+      return line
     }.filter { !$0.points.isEmpty }
   }
 
@@ -116,7 +147,7 @@ struct Figures {
     marks: [Double] = []
   ) -> Figure? {
     if lines.isEmpty { return nil }
-    let chart = Chart(x: Axis(x, for: [0] + lines.xs), y: y, lines: lines, marks: marks)
+    let chart = Chart(x: Axis(x, for: [0] + lines.xs), y: y, lines: lines.distinguishable, marks: marks)
     return Figure(id: id, title: title, caption: caption, drawing: chart.drawing, lines: lines)
   }
 
@@ -161,11 +192,7 @@ struct Figures {
     func points(_ worker: NodeHistory) -> [(x: Double, y: Double)] {
       worker.spending.map { (Double($0.step), $0.epsilon) }
     }
-    let lines =
-      isOne
-      ? runs[0].honestWorkers.map { Chart.Line(owner: "\($0.id)", tint: .ofLine(0), points: points($0.history)) }
-        .filter { !$0.points.isEmpty }
-      : lines(\.highestSpending)
+    let lines = isOne ? nodeLines(runs[0].honestWorkers, points) : lines(\.highestSpending)
     return figure(
       "epsilon", "Privacy spent by step",
       "Epsilon of \(isOne ? "each honest worker" : "the honest worker that has spent most") in this run, by its own "
@@ -236,12 +263,12 @@ struct Figures {
     if run.step == 0 || !run.hasServers { return nil }
     let rule = run.topology.aggregation.description
     return Figure(
-      id: "workers", title: "Use of the workers' momentums",
+      id: "workers", title: "Use of the workers' updates",
       caption: """
-        A momentum is the update that a worker sends. Each band shows how often the rule \(rule) used it\
-        \(isOne ? "" : " under attack"), according to the median server. It is blank where none arrived in time.
+        A band is dark where the rule \(rule) used the worker's update, pale where it did not, and empty where none \
+        arrived on time, according to the median server.
         """,
-      drawing: WorkerBands.drawing(of: run))
+      drawing: WorkerBands.drawing(of: run), isDetail: run.topology.quorums.workers.count > 2 * NodeLabels.maxCount)
   }
 
   private func traffic(of run: RunHistory) -> Figure? {
@@ -264,14 +291,13 @@ struct Figures {
     }
     return Figure(
       id: "traffic", title: "Messages sent",
-      caption: "What \(run.site == nil ? "all honest nodes" : "the nodes of this site") have sent"
-        + (isOne ? "." : " under attack."),
+      caption: "What \(run.site == nil ? "all honest nodes" : "the nodes of this site") have sent.",
       drawing: SVGDrawing(height: 14 + 22 * Double(kinds.count), content: rows.joined()))
   }
 
   /// The kinds of messages that carry vectors. All others are small, and count as coordination.
   private static let messageNames = [
-    "model": "models", "momentum": "momentums", "gatherModel": "models in gathers",
+    "model": "models", "increment": "models", "momentum": "momentums", "gatherModel": "models in gathers",
     "forwardedModel": "forwarded models", "checkpoint": "checkpoints", "forwardedCheckpoint": "checkpoints",
   ]
 }
@@ -279,6 +305,31 @@ struct Figures {
 extension [Chart.Line] {
   fileprivate var xs: [Double] { flatMap { $0.points.map(\.x) } }
   fileprivate var ys: [Double] { flatMap { $0.points.map(\.y) } }
+
+  /// One diverged line would flatten all others on a linear scale.
+  fileprivate var scale: Axis.Scale {
+    let lowest = ys.min() ?? 0
+    return lowest > 0 && ys.max() ?? 0 > 1000 * lowest ? .logarithmic(hasZero: false) : .linear
+  }
+
+  /// These lines, or their median and their extremes if there are too many for a legend.
+  fileprivate var distinguishable: [Chart.Line] {
+    if count <= NodeLabels.maxCount { return self }
+    func line(_ name: String, _ tint: Tint, _ statistic: ([Double]) -> Double?) -> Chart.Line {
+      Chart.Line(owner: name, name: name, tint: tint, points: flatMap(\.points).combined(by: statistic))
+    }
+    return [
+      line("highest", .grey) { $0.max() }, line("median of \(count) nodes", .ink) { ByzNumerics.median(of: $0) },
+      line("lowest", .grey) { $0.min() },
+    ]
+  }
+}
+
+extension [(x: Double, y: Double)] {
+  /// One point for each x, in order.
+  fileprivate func combined(by statistic: ([Double]) -> Double?) -> Self {
+    sorted { $0.x < $1.x }.grouped(by: \.x).compactMap { same in statistic(same.map(\.y)).map { (same[0].x, $0) } }
+  }
 }
 
 extension RunHistory {

@@ -125,7 +125,9 @@ public final class LivePage: Sendable {
         part.id = id;
         parts.insertBefore(part, parts.children[index] ?? null);
       }
+      const wasOpen = part.querySelector("details")?.open;
       part.innerHTML = text;
+      if (wasOpen) part.querySelector("details").open = true;
     }
     async function follow() {
       let version = 0, failures = 0;

@@ -34,11 +34,8 @@ public struct ReportPage {
     return Array(runs.filter(\.hasCurves).prefix(Self.maxCurves))
   }
 
-  /// The charts, which begin with the accuracy or else the loss, and the diagram of the nodes.
-  private var figures: [Figure] {
-    let charts = sweep?.figures ?? Figures(runs: shown, subject: subject).all
-    return charts + [subject.flatMap(NodeDiagram.figure)].compactMap(\.self)
-  }
+  /// The charts, which begin with the accuracy or else the loss.
+  private var figures: [Figure] { sweep?.figures ?? Figures(runs: shown, subject: subject).all }
 
   /// Whether the report may quote a user's program, or show results on a site's own data.
   public var isPrivate: Bool {
@@ -54,7 +51,7 @@ public struct ReportPage {
   public var pictures: [(name: String, content: String)] {
     // A metric's name may contain any printable character.
     let usual = CharacterSet.alphanumerics.union(CharacterSet(charactersIn: "-_."))
-    var timeline = subject.flatMap { Timeline($0.diagnosis(), isLive: $0.summary == nil)?.figure }
+    var timeline = subject.flatMap { Timeline($0.diagnosis(), of: $0)?.figure }
     // The charts have only what partners may get.
     if isPrivate { timeline?.title += " (private)" }
     return (figures + [timeline].compactMap(\.self)).flatMap {
@@ -74,7 +71,7 @@ public struct ReportPage {
   public struct Point: Encodable {
     /// The figure, such as `accuracy`.
     public let figure: String
-    /// The server, or the run if there are several.
+    /// The node, or the run if there are several.
     public let of: String
     public let x: Double
     public let y: Double
@@ -98,12 +95,10 @@ public struct ReportPage {
   }
 
   var fragments: [Fragment] {
-    var figures = figures[...]
-    let diagnosis = subject?.diagnosis()
-    let overview = subject.map {
-      RunOverview(run: $0, diagnosis: diagnosis, figure: figures.popFirst())
-    }
-    let first = sweep?.markup ?? overview?.markup ?? comparison
+    let all = figures
+    var figures = all.filter { !$0.isDetail }[...]
+    let overview = subject.map(RunOverview.init)
+    let first = sweep?.markup ?? overview?.markup(beside: figures.popFirst()) ?? comparison
     let notice: Markup = """
       <p><strong>This report is private.</strong> It can show results on your own data, and errors that quote them. \
       Partners get <code>byzsgd pack</code> instead.</p>
@@ -116,9 +111,9 @@ public struct ReportPage {
         Fragment(id: id, content: "<h2>\(heading)</h2>\(paragraphs.map { text -> Markup in "<p>\(text)</p>" })"))
     }
     add("view", "One site's view", runs.compactMap(\.site).map { "\(viewSentence(of: $0))" })
-    if let run = subject, let diagnosis {
-      add("warnings", "Warnings", warnings(of: run).map { "\($0.asSentence)" })
-      let timeline = Timeline(diagnosis, isLive: run.summary == nil)
+    if let run = subject, let overview {
+      add("warnings", "Warnings", overview.warnings.map { "\($0.asSentence)" })
+      let timeline = Timeline(overview.diagnosis, of: run)
       if let timeline { fragments.append(Fragment(id: "incidents", content: timeline.markup)) }
       let convictions: [Markup] = run.convictions.map { "<strong>\($0.sentence).</strong> \($0.whereProven)" }
       add("convicted", "Nodes that equivocated", convictions)
@@ -132,40 +127,28 @@ public struct ReportPage {
         let details = recovery.details.map { text -> Markup in "\(text.asSentence)" }
         add("restarts", "Restarts", ["<strong>\(recovery.headline).</strong> \(meaning)"] + details)
       }
-      add("outliers", "Nodes that stand out", outliers(of: run).map { "\($0.asSentence)" })
+      add("outliers", "Nodes that stand out", overview.outliers.map { "\($0.asSentence)" })
     }
     let problems = runs.flatMap { run in run.problems { run.name + $0.dropFirst(run.directory.path.count) } }
     add("unread", "Files that were not read", problems.map { "\($0)" })
     if let omission { fragments.append(Fragment(id: "hidden", content: "<p>\(omission)</p>")) }
     fragments.append(Fragment(id: "figures", content: "<div class=\"figures\">\(figures.map(\.element))</div>"))
-    if let summary = subject?.summary {
-      let tables = [siteTable(summary), nodeTable(summary)]
-      fragments.append(Fragment(id: "summary", content: "\(tables)"))
-      add("counters", "Counters", summary.counterLines.map { "\($0.asSentence)" })
+    if let overview {
+      fragments.append(Fragment(id: "summary", content: "\(subject?.summary.map(siteTable) ?? "")\(overview.facts)"))
     }
+    if sweep == nil { fragments.append(Fragment(id: "details", content: details(all.filter(\.isDetail)))) }
     if sweep != nil { fragments.append(Fragment(id: "runs", content: comparison)) }
     return fragments
   }
 
   // MARK: - One run
 
-  private func warnings(of run: RunHistory) -> [String] {
-    let ofModel = (run.summary?.findings ?? []).filter { $0.node == nil }.map(\.sentence)
-    // The summary may be from a partner who has removed the warnings about the topology.
-    let ofTopology = run.topology.warnings
-    let others = (run.summary?.warnings ?? []).filter { !ofTopology.contains($0) }
-    return (ofModel.isEmpty ? [] : ofModel + [Finding.reference]) + ofTopology + others
-  }
-
-  /// These come from the nodes' records, so that an unfinished run has them, too.
-  private func outliers(of run: RunHistory) -> [String] {
-    guard run.step > 0 else { return [] }
-    let findings = run.nodeFindings(workers: run.summary?.workers ?? [])
-    let sentences = findings.map(\.sentence).limited(to: 20, about: findings.compactMap(\.node))
-    return sentences + [
-      findings.isEmpty ? "no node stands out by its vectors" : Finding.reference,
-      "an attacker that stays close to the honest nodes may not stand out, and can make honest ones do so",
-    ]
+  private func details(_ figures: [Figure]) -> Markup {
+    let counters = subject?.summary?.counterLines.map { line -> Markup in "<p>\(line.asSentence)</p>" } ?? []
+    return """
+      <details><summary>Details of the protocol</summary><div class="figures">\(figures.map(\.element))</div>\
+      \(subject?.summary.map(nodeTable) ?? "")\(counters)</details>
+      """
   }
 
   private func siteTable(_ summary: RunSummary) -> Markup {

@@ -92,7 +92,7 @@ struct NodeTable {
   }
 
   /// For example `78 to 83 %`; empty without shares.
-  private static func range(ofShares shares: [Double]) -> String {
+  static func range(ofShares shares: [Double]) -> String {
     func text(_ share: Double) -> String { share > 0 && share < 0.01 ? "<1" : String(format: "%.0f", 100 * share) }
     guard let low = shares.min().map(text), let high = shares.max().map(text) else { return "" }
     return "\(range(from: low, to: high)) %"
