@@ -1,6 +1,7 @@
 """Each app here would silently compute something else than in Flower, unless the run prevents or names that."""
 
 import json
+import re
 import textwrap
 
 import pytest
@@ -120,6 +121,22 @@ def test_a_site_without_a_usable_weight_sends_no_change(run, rule, sizes, model,
     printed, results = run("return value(start(rounds=1).arrays)", *options, constants=f"spread = 3; sizes = {sizes}")
     assert results == [model] * 3
     assert sentence in printed
+
+
+def test_a_federated_mean_has_the_apps_weights_even_if_they_count_batches(run):
+    evaluation = """
+        import torch
+
+        @client.evaluate()
+        def evaluate(message, context):
+            site = context.node_config["partition-id"]
+            batch_loss = torch.nn.functional.l1_loss(torch.zeros(32), torch.ones(32)).item()
+            # Only the loss of the first site is the mean of the observed examples.
+            metrics = MetricRecord({"loss": batch_loss + 3 * site, "num-examples": 1 + site})
+            return Message(RecordDict({"metrics": metrics}), reply_to=message)
+    """
+    printed, _ = run("FedAvg().start(grid, ZERO, num_rounds=1)", constants=textwrap.dedent(evaluation))
+    assert re.search(rf" 1 +3 +{(1 * 1 + 2 * 4 + 3 * 7) / 6:.3f}", printed)
 
 
 def test_an_unweighted_mean_needs_the_rule_average(run):

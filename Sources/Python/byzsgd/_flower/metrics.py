@@ -83,15 +83,17 @@ def validation_in(content: RecordDict, observer: Any) -> dict[str, Any]:
     metrics = metrics_in(content)
     loss = take(metrics, LOSS_NAMES)
     accuracy = take(metrics, ACCURACY_NAMES)
-    examples = take(metrics, EXAMPLES_NAMES)
+    take(metrics, EXAMPLES_NAMES)
     by_example = ("predictions", "targets", "losses")
     values = {name: value for name, value in metrics.items() if isinstance(value, list) == (name in by_example)}
     measured = validation(**{**values, "loss": loss, "accuracy": accuracy})
     if observer and "sample" not in measured:
         measured = observer.added_to(measured)
-    if "sample" not in measured and examples and 1 <= examples < 2**48:
-        measured["sample"] = {"examples": int(examples)}
-        if loss is not None and not math.isfinite(loss):
+    counted = measured.get("sample", {})
+    # The app's number is the site's weight in means, even if it counts batches. Counts of another total do not fit it.
+    if (examples := count_examples(content)) and examples != counted.get("examples"):
+        measured["sample"] = {"examples": examples}
+        if "overflows" in counted or not math.isfinite(loss or 0):
             measured["sample"]["overflows"] = 1
     return measured
 
