@@ -181,11 +181,11 @@ def test_the_advised_roles_are_complete():
 
 def test_the_advised_momentum_gives_the_model_of_fedavgm(project):
     needs_strategy("FedAvgM")
-    project.write(strategy="FedAvgM")
+    project.write(strategy="FedAvgM", library="torch")
     (momentum,) = re.findall(r"momentum: ({.*?})", project.run("simulate", status=64))
-    project.run("simulate", "--set", f"training.momentum={momentum}")
-    expected = project.model_of_flower(strategy="FedAvgM")
-    np.testing.assert_allclose(project.model()["weight"], expected["weight"], rtol=0, atol=1e-5)
+    assert "no momentum to statistics" in project.run("simulate", "--set", f"training.momentum={momentum}")
+    expected = project.model_of_flower(strategy="FedAvgM", library="torch")
+    np.testing.assert_allclose(project.model()["0.weight"], expected["0.weight"], rtol=0, atol=1e-5)
 
 
 def test_a_strategy_is_also_checked_in_a_run_of_a_described_topology(project):

@@ -75,6 +75,7 @@ class Layout:
         roles = {name: role for name, role in roles_of(initial, patterns, is_weighted).items() if initial[name].size}
         self.trained = [name for name, role in roles.items() if role == TRAINED]
         self._measured = [name for name, role in roles.items() if role != TRAINED]
+        self.has_statistics = STATISTIC in roles.values()
         if not any(initial[name].dtype.kind == "f" for name in self.trained):
             raise UnsupportedError(
                 "the app must begin with a model of floating-point arrays that can be averaged, which trees and "

@@ -189,7 +189,7 @@ class Site:
         self._progress.average = initial
         self._client.begin(request)
         if not request.stays_at_site:
-            self._check_momentum()
+            self._check_momentum(node.layout)
         if is_shared and request.step == 0 and not self._bridge.initial_model:
             compare_initial(initial, node.model)
         kind = DryRun if request.measures_length else Evaluation if request.stays_at_site else Training
@@ -205,12 +205,14 @@ class Site:
                 "training.aggregation: fedavg"
             )
 
-    def _check_momentum(self) -> None:
+    def _check_momentum(self, layout: Layout) -> None:
         if self._progress.momentum not in (0, self._app.settings.server_momentum):
             raise UnsupportedError(
                 "the strategy is FedAvgM, whose momentum the run's servers must apply: add to the topology "
                 f"training: {{momentum: {{coefficient: {self._progress.momentum}, form: classical, at: server}}}}"
             )
+        if self._progress.momentum and layout.has_statistics:
+            warn("unlike Flower's FedAvgM, the run applies no momentum to statistics such as running means")
 
 
 def compare_initial(own: Arrays, of_servers: Arrays) -> None:
