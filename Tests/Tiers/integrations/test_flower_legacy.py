@@ -201,11 +201,8 @@ def test_a_host_without_data_describes_an_app(project):
 def test_a_simulated_client_gets_arguments_and_plain_values(project):
     project.edit("parts/task.py", "not has_strategy", "os.sys.argv[1:] == ['--fast']")
     project.edit("parts/task.py", '"round": number', '"round": type("Local", (int,), {})(number)')
-    project.edit("parts/simulation.py", "import flwr", "import flwr, numpy\nnumpy.random.default_rng()")
     project.write(model=f"{SIMULATION} --fast")
-    printed = project.byzsgd("describe", "run.yaml", "--code", "app")
-    assert "the app's number of rounds is 3" in printed
-    assert "a NumPy generator without a seed" in printed
+    assert "the app's number of rounds is 3" in project.byzsgd("describe", "run.yaml", "--code", "app")
 
 
 def test_a_killed_client_is_started_again(project, weight_of_flower):

@@ -19,7 +19,7 @@ from .._node.bridge import Bridge
 from .._node.secret import expanded
 
 
-class Generators:
+class ClientGenerators:
     """Seeds the global generators of Python, NumPy and PyTorch, except for those that the app has seeded itself.
 
     While the client is loaded, they follow from `key`. So a script that draws its examples gets others at each site,
@@ -118,22 +118,6 @@ class Generators:
         finally:
             set_bit_generator(generator)
             np.random.set_state(state)
-
-
-def warn_of_unseeded_generators(directory: str) -> None:
-    """Every site repeats a simulation's script. A common seed instead would give away noise that clients draw."""
-
-    def entropy(bits: int) -> int:
-        # Libraries ask for entropy when they are imported, and so does RandomState even with a seed.
-        caller = sys._getframe(1).f_code
-        if caller.co_filename.startswith(f"{directory}/") and "default_rng" in caller.co_names:
-            warn(
-                "the script has made a NumPy generator without a seed, so it draws other numbers at each site: give "
-                "it a seed if it splits the data"
-            )
-        return secrets.randbits(bits)
-
-    vars(np.random.bit_generator)["randbits"] = entropy
 
 
 # The modules and names of the global generators.

@@ -24,7 +24,7 @@ from flwr.clientapp import ClientApp
 from .._errors import FinalError, ProgramError, UnsupportedError, is_out_of_memory, log, warn, warnings
 from .._node.bridge import Bridge, NodeGone
 from . import output
-from .generators import Generators
+from .generators import ClientGenerators
 from .metrics import count_examples, loss_observer, validation_in
 
 PR_SET_PDEATHSIG = 1
@@ -101,7 +101,7 @@ class ClientProcess:
             Bridge.open().node.socket.close()
             # A process of a DataLoader must not keep the connection open after the client has died.
             os.register_at_fork(after_in_child=far.close)
-            Service(far, Generators(key)).run(run_client)
+            Service(far, ClientGenerators(key)).run(run_client)
             # Python then exits as usual, which flushes the app's files.
             raise NodeGone
         far.close()
@@ -143,7 +143,7 @@ class ClientProcess:
 class Service:
     """The client's end of the connection."""
 
-    def __init__(self, connection: Connection, generators: Generators) -> None:
+    def __init__(self, connection: Connection, generators: ClientGenerators) -> None:
         self._connection = connection
         self._generators = generators
         # What is to be answered; None once the server has ended.

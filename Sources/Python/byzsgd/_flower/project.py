@@ -18,38 +18,25 @@ from .settings import Settings, read_toml
 from .site import Site
 
 
-def component_modules(project: str) -> dict[str, str]:
-    """The modules of the `serverapp` and the `clientapp` that the text of a Flower app's `pyproject.toml` names.
-
-    Raises a ValueError if it names none.
-    """
-    table: Any = read_toml(project)
-    for key in "tool", "flwr", "app", "components":
-        table = table.get(key) if isinstance(table, dict) else None
-    modules = {}
-    for component in "serverapp", "clientapp":
-        reference = table.get(component) if isinstance(table, dict) else None
-        match = re.fullmatch(r"(\w+(?:\.\w+)*):[\w.]+", reference) if isinstance(reference, str) else None
-        if not match:
-            raise ValueError(f'a Flower app needs {component} = "MODULE:OBJECT" in [tool.flwr.app.components]')
-        modules[component] = match[1]
-    return modules
-
-
 class Project(App):
     def __init__(self, settings: Settings) -> None:
         super().__init__(settings)
         try:
-            text = Path(settings.directory, "pyproject.toml").read_text(encoding="utf-8")
-            self._modules = component_modules(text)
+            project = read_toml(Path(settings.directory, "pyproject.toml").read_text(encoding="utf-8"))
         except ValueError as error:
             raise ProgramError(f"pyproject.toml: {error}") from None
-        self._app = read_toml(text)["tool"]["flwr"]["app"]
+        values = dict(flattened(project))
+        self._components = {name: values.get(f"tool.flwr.app.components.{name}") for name in ("serverapp", "clientapp")}
+        for name, reference in self._components.items():
+            if not re.fullmatch(r"\w+(\.\w+)*:[\w.]+", str(reference)):
+                raise ProgramError(
+                    f'pyproject.toml: a Flower app needs {name} = "MODULE:OBJECT" in [tool.flwr.app.components]'
+                )
         if others := settings.script_arguments:
             raise ProgramError(
                 f"a Flower app takes no argument {others[0]!r}: use model.run_config, or --run-config 'KEY=VALUE ...'"
             )
-        self.run_config = dict(flattened(self._app.get("config", {})))
+        self.run_config = dict(flattened(project["tool"]["flwr"]["app"].get("config", {})))
         for key, value in settings.run_config.items():
             self._check_key(key)
             self.run_config[key] = value
@@ -62,13 +49,12 @@ class Project(App):
 
     def _load(self, component: str) -> Any:
         """Imports the `serverapp` or the `clientapp`."""
-        name = self._modules[component]
+        name, attributes = str(self._components[component]).split(":")
         # Only the app's own files have been read, and compared with those of other sites.
         stem = os.path.join(self.settings.directory, *name.split("."))
         if not os.path.isfile(f"{stem}.py") and not os.path.isfile(f"{stem}/__init__.py"):
             raise ProgramError(f"its {component} is in the module {name}, but there is no {stem}.py")
         module = importlib.import_module(name)
-        attributes = self._app["components"][component].partition(":")[2]
         try:
             return functools.reduce(getattr, attributes.split("."), module)
         except AttributeError:

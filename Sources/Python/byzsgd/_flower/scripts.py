@@ -22,7 +22,7 @@ from .._errors import ProgramError, UnsupportedError, warn
 from .._node.workspace import making_room
 from . import legacy
 from .app import App
-from .generators import pickled_without_generators, warn_of_unseeded_generators
+from .generators import pickled_without_generators
 from .output import of_other_version, refuse
 from .process import Service
 from .settings import Settings
@@ -124,10 +124,6 @@ class Scripts(App):
 
 class SimulationScript(Scripts):
     """A script that calls `start_simulation` or `run_simulation`. As with Ray, each message gets a pickled client."""
-
-    def run_server(self, site: Site) -> None:
-        warn_of_unseeded_generators(self.settings.directory)
-        super().run_server(site)
 
     def _simulate(self, client: ClientApp, count: int) -> None:
         self._note_start()
