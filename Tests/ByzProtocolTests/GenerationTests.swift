@@ -119,18 +119,38 @@ import Testing
     for number in 0..<10 { _ = step(number, of: &machine, [1, 1, 1, 1]) }
     _ = machine.handle(.received(claim, from: .worker(3)), at: .seconds(100))
     for index in 0..<done { _ = machine.handle(.received(.done, from: .worker(index)), at: .seconds(600 - secondsAgo)) }
+    for index in 0..<4 {
+      _ = machine.handle(.received(.request(.model, step: 10), from: .worker(index)), at: .seconds(600))
+    }
     let actions = machine.handle(.received(claim, from: .worker(oneRestarts ? 0 : 3)), at: .seconds(600))
     #expect(actions.map(Transcript.describe).contains { $0.hasPrefix("enter 1") } == begins)
+  }
+
+  /// Finished servers would keep each other's complaints alive.
+  @Test(arguments: [false, true]) func aFinishedServerJoinsOnlyComplaintsOfUnfinishedOnes(areFinished: Bool) throws {
+    var machine = server(among: (5, 1))
+    for index in 1...3 {
+      _ = machine.handle(.received(.vector(.model, step: 10, Self.model), from: .server(index)), at: .zero)
+    }
+    try #require(machine.checkpoints.last?.step == 10)
+    for index in 0..<4 { _ = machine.handle(.received(.done, from: .worker(index)), at: .seconds(600)) }
+    var vote = GenerationVote(GenerationRecord(), isComplaining: true)
+    vote.isLingering = areFinished
+    let actions = [1, 2].flatMap { machine.handle(.received(.generation(vote), from: .server($0)), at: .seconds(600)) }
+    #expect(actions.map(Transcript.describe).contains { $0.contains("complaining") } == !areFinished)
   }
 
   /// Workers that are done stay up until four of the five servers are done, too.
   @Test(arguments: [(3, true), (4, false)])
   func finishedWorkersCountWhileTheyWaitForServers(finishedServers: Int, hasWorkers: Bool) {
     var completion = Completion(of: .server(0), in: configuration(servers: (5, 1)))
-    for index in 0..<4 { completion.hear(.done, from: .worker(index), at: .zero) }
+    for time in [Duration.zero, .seconds(60)] {
+      for index in 0..<4 { completion.hear(.done, from: .worker(index), at: time) }
+    }
     var state = GenerationMachine.Start.first.state
     for index in 0..<finishedServers { state.finished.insert(.server(index)) }
     #expect(completion.hasWorkersForGeneration(state, at: .seconds(60)) == hasWorkers)
+    #expect(!completion.hasWorkersForGeneration(state, at: .seconds(62)), "they no longer answer")
   }
 
   @Test func aServerThatCannotResumeAsksForAnotherGeneration() {

@@ -42,15 +42,13 @@ import Testing
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 33) }
+  @Test func allArePinned() { #expect(Self.names.count == 35) }
 
   @Test(arguments: [
     ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),
     ("final-model-withheld-after-done", .forgottenWorkers, .liveness),
     ("only-server-cut-off-at-the-end", .forgottenWorkers, .liveness),
     ("one-worker-cut-off-at-the-end", .forgottenWorkers, .liveness),
-    ("finished-servers-keep-complaining", .echoedComplaints, .liveness),
-    ("finished-synchronous-servers-keep-complaining", .echoedComplaints, .liveness),
     ("server-restarts-after-signing-its-final-model", .forgottenFinalModel, .liveness),
     ("one-server-survives-an-outage", .frozenClaims, .rollback),
     ("too-few-servers-ahead-for-a-median", .unforwardedModels, .liveness),

@@ -30,6 +30,8 @@ struct Completion {
   private var doneAt: [NodeID: Duration] = [:]
 
   private static let maxIdleWaits = 100
+  /// For how many times `retry_ms` an answer shows that a worker runs. A server asks it three times meanwhile.
+  private static let retriesForAnswer = 6
   /// A node that has just crashed delays the end of a run by this time.
   private static let maxOutageMilliseconds = 15_000
 
@@ -56,11 +58,17 @@ struct Completion {
   /// Whether enough workers would still be running to enter a new generation. f_w liars cannot make this false.
   ///
   /// Once q_ps servers are done, a worker that is done may end after `linger_ms`. It counts for half of that time,
-  /// which leaves the other half for the vote.
+  /// which leaves the other half for the vote. But attackers can tell a worker and this server different things about
+  /// being done, so a worker must also answer this server's votes.
   func hasWorkersForGeneration(_ state: CrossGenerationState, at time: Duration) -> Bool {
-    if lacksServers(state) { return true }
-    let ending = doneAt.values.count { time - $0 > .milliseconds(configuration.settings.lingerMilliseconds) / 2 }
-    return configuration.quorums.workers.count - ending >= configuration.quorums.workersForGeneration
+    let settings = configuration.settings
+    let mayEnd = !lacksServers(state)
+    let present = lastHeard.count { peer, heardAt in
+      let isEnding = mayEnd && time - (doneAt[peer] ?? time) > .milliseconds(settings.lingerMilliseconds) / 2
+      let answers = time - heardAt <= .milliseconds(Self.retriesForAnswer * settings.retryMilliseconds)
+      return peer.role == .worker && answers && !isEnding
+    }
+    return present >= configuration.quorums.workersForGeneration
   }
 
   private func lacksServers(_ state: CrossGenerationState) -> Bool {

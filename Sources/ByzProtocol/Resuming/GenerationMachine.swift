@@ -267,17 +267,21 @@ extension GenerationMachine {
   /// Repeats the vote, since messages to a peer that is not connected are lost.
   private mutating func tick() -> [Action] {
     let isStalled = now - stallTimeout.since >= .milliseconds(tickMilliseconds)
-    let concernsAll = isStalled && (standing == .restarted || voting == .complaining)
+    let asksForWorkers = completion.stage == .lingering && needsGeneration
+    let concernsAll = isStalled && (standing == .restarted || voting == .complaining || asksForWorkers)
     return sendVote(to: concernsAll ? peers : peers.filter(agreement.isBehind), isWaiting: true) + [timer] + decide()
   }
 
   private var knowsOfRestart: Bool { standing == .restarted || agreement.hasRestartedPeer }
 
+  /// Without workers, a new generation has no final model, while late nodes can still get that of this one.
   private var wantsToLeave: Bool {
+    needsGeneration && (completion.stage == .training || completion.hasWorkersForGeneration(state, at: now))
+  }
+
+  private var needsGeneration: Bool {
     guard id.role == .server else { return false }
     if completion.stage == .lingering {
-      // Without workers, a new generation has no final model, while late nodes can still get that of this one.
-      guard completion.hasWorkersForGeneration(state, at: now) else { return false }
       // A server that takes no further step leaves only for the sake of an honest node. If it has just completed the
       // run, its final model may be all that was missing. A new generation would lack the workers that end with it.
       // It does not follow other lingering servers, or they would keep each other's complaints alive.

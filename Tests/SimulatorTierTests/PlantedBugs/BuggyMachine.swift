@@ -117,9 +117,6 @@ struct BuggyMachine: Machine {
       return [event] + peers.filter { $0.role == .worker }.map { .received(.request(.model, step: 0), from: $0) }
     case (.frozenClaims, .saved), (.ignoredDistance, .received(.pong, _, _)):
       return []
-    case (.echoedComplaints, .received(.generation(var vote), let sender, _)):
-      vote.isLingering = false
-      return [.received(.generation(vote), from: sender)]
     case (.newestCheckpointsOnly, .restored):
       checkpointAuthors = [:]
     case (.newestCheckpointsOnly, .received):

@@ -91,8 +91,6 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case fixedFirstGrace = "fixed-first-grace"
   /// Workers do not get the servers' signatures of the final model.
   case unsentSignatures = "unsent-signatures"
-  /// A server that has finished joins the complaints of others that have.
-  case echoedComplaints = "echoed-complaints"
   /// A restarted server does not know which final model it has signed.
   case forgottenFinalModel = "forgotten-final-model"
 }
