@@ -47,6 +47,8 @@ package struct NodeHistory: Sendable {
   /// The step from which the node is a member. If its first process belongs to a resumed run, that is its first step,
   /// and `Int.max` until then.
   package private(set) var joinedAt = 0
+  /// Whether it has taken part in a resumed run.
+  package private(set) var hasContinued = false
   /// The counts of all steps, in groups. A sample of the steps would give wrong shares for anything periodic.
   package private(set) var tallies: Downsampled<Tally>
 
@@ -127,10 +129,11 @@ package struct NodeHistory: Sendable {
   private mutating func note(_ event: MetricsEvent, at time: Double) {
     switch event {
     case .started: hasStarted = true
-    case .continued where !hasStarted:
+    case .continued:
+      if !hasStarted { joinedAt = .max }
       hasStarted = true
-      joinedAt = .max
-    case .continued: generations = [:]
+      hasContinued = true
+      generations = [:]
     case .entered(let generation, let step, let claimants) where Bounds.isCount(generation) && metrics.steps ~= step:
       generations[generation] = Entry(step: step, claimants: Set(claimants.filter(quorums.contains)))
       if generations.count > Self.maxGenerations, let oldest = generations.keys.min() { generations[oldest] = nil }

@@ -85,6 +85,21 @@ import Testing
     #expect(history.nodeFindings(workers: []).map(\.node) == [.server(4), .worker(6)])
   }
 
+  @Test func noNodeHidesByClaimingThatItJoinedLate() throws {
+    let fixture = try TemporaryRunDirectory.withAttackers()
+    for liar in [NodeID.server(4), .worker(6)] {
+      try fixture.write(text: "", of: liar)
+      try fixture.write([.continued(at: 100)], of: liar)
+    }
+    #expect(try fixture.history().nodeFindings(workers: []).map(\.node) == [.server(4), .worker(6)])
+  }
+
+  @Test func aFalseTrainingLossFlattensNoCurve() throws {
+    let fixture = try TemporaryRunDirectory.withAttackers()
+    try fixture.write([.estimated(step: 40, loss: -1e9, servers: [], source: .median, distances: [])], of: .worker(6))
+    #expect(Set(ReportPage([try fixture.history()]).points.filter { $0.figure == "training-loss" }.map(\.y)) == [1])
+  }
+
   @Test func falseNumbersDoNotFlattenCurves() throws {
     let fixture = try TemporaryRunDirectory.withAttackers()
     try fixture.write(

@@ -54,7 +54,7 @@ extension RunHistory {
   private var distantServers: [Finding] {
     let servers = topology.quorums.serverIDs.enumerated().compactMap {
       position, server -> (id: NodeID, distance: Double)? in
-      let joinedAt = nodes[server]?.joinedAt ?? 0
+      let joinedAt = joiningStep(of: server)
       let distances = honestWorkers.compactMap { worker -> Double? in
         let own = worker.history.distances.values.filter { $0.key >= joinedAt }
         // Untrusted numbers may be infinite or NaN.

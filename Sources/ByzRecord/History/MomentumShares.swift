@@ -30,7 +30,7 @@ extension RunHistory {
       return sorted
     }
     return topology.quorums.workerIDs.prefix(count).map { worker in
-      let joinedAt = nodes[worker]?.joinedAt ?? 0
+      let joinedAt = joiningStep(of: worker)
       return (0..<parts).map { part in
         let shares = servers.compactMap { server -> MomentumShare? in
           var steps = 0
@@ -80,7 +80,7 @@ extension RunHistory {
   func modelShares(of worker: NodeID) -> [String: Double] {
     var shares: [String: Double] = [:]
     for server in topology.quorums.serverIDs {
-      let joinedAt = nodes[server]?.joinedAt ?? 0
+      let joinedAt = joiningStep(of: server)
       var steps = 0
       var arrived = 0
       for (step, tally) in nodes[worker]?.tallies.values ?? [:] where step >= joinedAt {

@@ -55,7 +55,8 @@ enum Style {
     body{margin:0 auto;padding:1rem;max-width:75rem;background:var(--paper);color:var(--ink);\
     font:1rem/1.5 system-ui,sans-serif}
     h1{font-size:1.6rem;margin:.2rem 0}h2{font-size:1.05rem;margin:0 0 .4rem}
-    p{max-width:50rem;overflow-wrap:anywhere;margin:.4rem 0}section>h2{margin-top:1.4rem}.name,th[scope=row]{white-space:nowrap}
+    p{max-width:50rem;overflow-wrap:anywhere;margin:.4rem 0}
+    section>h2{margin-top:1.4rem}.name,th[scope=row]{white-space:nowrap}
     .figures.overview{align-items:start;margin-top:0}#states table{font-size:.9rem;width:100%}
     #states tbody th{white-space:normal;min-width:8.5em}#states thead{white-space:nowrap}#states strong{color:var(--c5)}
     #states i{display:inline-block;width:.7em;height:.7em;margin-right:.4em;print-color-adjust:exact}
@@ -64,7 +65,8 @@ enum Style {
     #details{margin-top:1.4rem}#details summary{font-weight:bold}#private,#state{font-size:.85rem}
     .lead{font-size:1.2rem;margin-bottom:.8rem}
     #warnings p,#private p{border-left:.2rem solid var(--c1);padding-left:.7rem}
-    .figures{display:grid;gap:1.2rem;grid-template-columns:repeat(auto-fill,minmax(min(100%,26rem),1fr));margin:1.2rem 0}
+    .figures{display:grid;gap:1.2rem;grid-template-columns:repeat(auto-fill,minmax(min(100%,26rem),1fr));\
+    margin:1.2rem 0}
     figure{margin:0;padding:.8rem;border:1px solid var(--rule);border-radius:.5rem;break-inside:avoid}
     figcaption{color:var(--faint);font-size:.85rem;margin-top:.4rem}
     #incidents table{margin:.6rem 0;font-size:.9rem}

@@ -42,27 +42,29 @@ struct Figures {
   }
 
   private var trainingLoss: Figure? {
-    func points(_ worker: NodeHistory) -> [(x: Double, y: Double)] {
-      worker.losses.sorted.map { (Double($0.step), $0.value.value) }
-    }
     // Single batches are too noisy to compare.
     let longest = runs.map(\.step).max() ?? 0
     let window = (Double(max(1, longest)) / 50).rounded(.up)
     func smoothed(_ worker: NodeHistory) -> [(x: Double, y: Double)] {
-      points(worker).filter { $0.x <= Double(longest) }.grouped { ($0.x / window).rounded(.up) }
-        .map { ($0[$0.count - 1].x, mean(of: $0.map(\.y)) ?? 0) }
+      // All workers get the same steps, so that none is alone in a median.
+      let steps = worker.losses.sorted.filter { $0.step <= longest }
+      return steps.map {
+        (x: min(Double(longest), window * (Double($0.step) / window).rounded(.up)), y: $0.value.value)
+      }
+      .combined { mean(of: $0) }
     }
     let lines =
       isOne
-      ? nodeLines(runs[0].honestWorkers, smoothed)
+      ? believable(nodeLines(runs[0].honestWorkers, smoothed))
       : lines { $0.honestWorkers.flatMap { smoothed($0.history) }.combined { median(of: $0) } }
     return figure(
       "training-loss", "Training loss by step",
       "The loss on a worker's own batches, as it reports it"
         + (window > 1 ? ", averaged over \(readable(window)) steps. " : ". ")
         + (isOne
-          ? "Workers with a fault in the topology are left out." : "A line is the median of a run's honest workers."),
-      lines, y: Axis("", lines.scale, for: lines.ys))
+          ? "Workers with a fault in the topology are left out, and so are extreme outliers."
+          : "A line is the median of a run's honest workers."),
+      lines, y: Axis("", isOne ? .linear : lines.scale, for: lines.ys))
   }
 
   /// A line for each of these nodes of a single run.
@@ -128,16 +130,16 @@ struct Figures {
       x: byTime ? "\(second)s" : "step", y: Axis("", lines.scale, for: lines.ys, within: bounds), marks: marks)
   }
 
-  /// Omits values far outside the range of most servers, since false values must not flatten the other lines.
-  private func believable(_ servers: [Chart.Line]) -> [Chart.Line] {
-    guard let end = median(of: servers.compactMap { $0.points.map(\.x).max() }),
-      let top = median(of: servers.compactMap { $0.points.map(\.y).max() }),
-      let bottom = median(of: servers.compactMap { $0.points.map(\.y).min() })
+  /// Omits values far outside the range of most nodes, since false values must not flatten the other lines.
+  private func believable(_ nodes: [Chart.Line]) -> [Chart.Line] {
+    guard let end = median(of: nodes.compactMap { $0.points.map(\.x).max() }),
+      let top = median(of: nodes.compactMap { $0.points.map(\.y).max() }),
+      let bottom = median(of: nodes.compactMap { $0.points.map(\.y).min() })
     else { return [] }
     let maximum = 10 * max(abs(top), abs(bottom))
-    return servers.map { server in
-      var line = server
-      line.points = server.points.filter { 0...max(2 * end, 0) ~= $0.x && abs($0.y) <= maximum }
+    return nodes.map { node in
+      var line = node
+      line.points = node.points.filter { 0...max(2 * end, 0) ~= $0.x && abs($0.y) <= maximum }
       return line
     }.filter { !$0.points.isEmpty }
   }
@@ -160,8 +162,7 @@ struct Figures {
     }
   }
 
-  // MARK: - The rounds of a Flower app
-
+  /// What a Flower app has measured.
   private var ofRounds: [Figure?] {
     func id(_ curve: RoundResults.Curve) -> String { "\(curve.kind.label)-\(curve.metric)" }
     let ofRuns = runs.map(\.rounds.curves)
@@ -185,8 +186,6 @@ struct Figures {
     }
   }
 
-  // MARK: - Privacy
-
   /// A line for each honest worker of a single run, or the worker that has spent most for each of several runs.
   private var epsilon: Figure? {
     func points(_ worker: NodeHistory) -> [(x: Double, y: Double)] {
@@ -199,8 +198,6 @@ struct Figures {
         + "account, with repeated steps. byzsgd ledger adds other runs on the same data.",
       lines, y: Axis("epsilon", for: [0] + lines.ys))
   }
-
-  // MARK: - Differences between workers
 
   private var noise: Figure? {
     var lines = lines { $0.noise(0) }

@@ -67,7 +67,7 @@ public struct ReportPage {
     return "The pictures show the first \(shown.count) runs."
   }
 
-  /// A point of a curve.
+  /// A row of the exported curves.
   public struct Point: Encodable {
     /// The figure, such as `accuracy`.
     public let figure: String
@@ -165,14 +165,9 @@ public struct ReportPage {
 
   private func nodeTable(_ summary: RunSummary) -> Markup {
     let rows = (summary.servers + summary.workers).map { node -> Markup in
-      let state = summary.lost.contains(node.id) ? "lost" : node.restarts > 0 ? "restarts: \(node.restarts)" : ""
-      return """
-        <tr><th scope="row">\(node.id)</th><td>\(node.step)</td><td>\(node.fault ?? "none")</td>\
-        <td>\(node.metricTexts.joined(separator: ", "))</td><td>\(state)</td></tr>
-
-        """
+      "<tr><th scope=\"row\">\(node.id)</th><td>\(node.metricTexts.joined(separator: ", "))</td></tr>\n"
     }
-    return "<h2>Each node</h2>\(htmlTable(["node", "steps", "injected fault", "result", ""], rows))"
+    return "<h2>Each node</h2>\(htmlTable(["node", "result"], rows))"
   }
 
   // MARK: - Several runs

@@ -58,10 +58,6 @@ struct RunOverview {
   /// By the servers' test, or else by the sites' own measurements; nil if there is none of a usable model.
   private var score: String? {
     func text(ofAccuracy accuracy: Double) -> String { String(format: "%.1f %%", 100 * accuracy) }
-    func range(_ values: [Double], _ text: (Double) -> String) -> String? {
-      guard let low = values.min().map(text), let high = values.max().map(text) else { return nil }
-      return low == high ? low : "\(low) to \(high)"
-    }
     let isLive = run.summary == nil
     guard isLive || run.summary?.outcome == .completed else { return nil }
     if let accuracy = isLive ? run.evaluations(\.accuracy).last?.value : run.summary?.accuracy {
@@ -75,8 +71,8 @@ struct RunOverview {
     }
     let results = run.honestWorkers.compactMap { run.directory.lastValidation(of: $0.id, in: run.topology) }
     let result =
-      range(results.compactMap(\.accuracy), text).map { "an accuracy of \($0)" }
-      ?? range(results.compactMap(\.loss)) { readable($0) }.map { "a loss of \($0)" }
+      rangeText(of: results.compactMap(\.accuracy), text).map { "an accuracy of \($0)" }
+      ?? rangeText(of: results.compactMap(\.loss)) { readable($0) }.map { "a loss of \($0)" }
     let source = run.site.map { "\($0) last measured" } ?? "the sites last reported"
     return result.map { "on validation data, \(source) \($0)" } ?? "the model has not been measured"
   }

@@ -22,7 +22,8 @@ struct StateTable {
     labels = NodeLabels(run.topology)
     shares = Dictionary(uniqueKeysWithValues: zip(run.topology.quorums.workerIDs, run.momentumShares))
       .compactMapValues(\.self)
-    let incidents = Dictionary(grouping: diagnosis.incidents, by: \.node)
+    // A node that waits is more likely a victim than a cause.
+    let incidents = Dictionary(grouping: diagnosis.incidents.filter { $0.state != .waiting }, by: \.node)
     nodes = RunStatus(of: run, diagnosis).nodes.map { node in
       var troubles = incidents[node.id, default: []].map {
         ($0.isOpen ? "" : "was ") + ($0.state == .unknown ? "out of sight" : $0.state.label)
@@ -48,8 +49,8 @@ struct StateTable {
     let rows = ((areFew ? workers.map { [$0] } : []) + troubledFirst).map { row(of: $0.map(\.id), $0[0].condition) }
     return """
       <div id="states"><p>\(verdict)</p>\(htmlTable(["node", "state", "on time", "used"], rows))\
-      <p class="notes">In this share of the steps, a worker's update arrived on time, or was used. A robust rule also \
-      leaves out honest updates, and may use those of a careful attacker.</p></div>
+      <p class="notes">The percentages count the steps in which a worker's update was on time, and was used. A robust \
+      rule also leaves out honest updates. A careful attacker is used, and shows no trouble.</p></div>
       """
   }
 
@@ -73,7 +74,7 @@ extension Finding {
     switch self {
     case .lateWorker, .lateAttacker: "often late"
     case .slowWorker: "slow"
-    case .underusedWorker: "counted little"
+    case .underusedWorker: "little influence"
     case .distantServer: "deviating models"
     case .risenLoss, .noFiniteLoss, .suppressedTensor, .identicalUpdates, .differingEvaluations: nil
     }

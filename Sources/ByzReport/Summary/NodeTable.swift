@@ -79,8 +79,7 @@ struct NodeTable {
   }
 
   private func state(of row: Row) -> String {
-    let steps = row.nodes.map(\.step)
-    let step = "step \(Self.range(from: "\(steps.min() ?? 0)", to: "\(steps.max() ?? 0)"))"
+    let step = "step " + (rangeText(of: row.nodes.map(\.step), \.description) ?? "")
     let state =
       switch row.kind.state {
       case .finished: "finished"
@@ -94,9 +93,12 @@ struct NodeTable {
   /// For example `78 to 83 %`; empty without shares.
   static func range(ofShares shares: [Double]) -> String {
     func text(_ share: Double) -> String { share > 0 && share < 0.01 ? "<1" : String(format: "%.0f", 100 * share) }
-    guard let low = shares.min().map(text), let high = shares.max().map(text) else { return "" }
-    return "\(range(from: low, to: high)) %"
+    return rangeText(of: shares, text).map { "\($0) %" } ?? ""
   }
+}
 
-  private static func range(from low: String, to high: String) -> String { low == high ? low : "\(low) to \(high)" }
+/// For example `3 to 5`; nil without values.
+func rangeText<Value: Comparable>(of values: [Value], _ text: (Value) -> String) -> String? {
+  guard let low = values.min().map(text), let high = values.max().map(text) else { return nil }
+  return low == high ? low : "\(low) to \(high)"
 }
