@@ -204,6 +204,7 @@ public final class Sweep {
     if waiting.isEmpty { return }
     let path = "\(directory.tasks)/job.sh"
     try replaceFile(at: path, with: Data(script.utf8))
+    for run in waiting { unlink(directory.lossReport(of: run)) }
     let array = try JobArray(submitting: path)
     defer { array.cancel() }
     progress.execution = "job \(array.id) of Slurm"
@@ -213,10 +214,12 @@ public final class Sweep {
       let next = DispatchTime.now() + .seconds(JobArray.pollSeconds)
       while !interruption.isRaised, wake.wait(timeout: next) == .success {}
       hasEnded = try array.hasEnded()
+      directory.refresh()
       for run in waiting {
-        guard let summary = hasEnded ? directory.result(of: run) : directory.reusableResult(of: run) else { continue }
+        let state = hasEnded ? directory.finalState(of: run) : directory.reusableResult(of: run).map { .ended($0) }
+        guard let state else { continue }
         waiting.removeAll { $0.id == run.id }
-        try note(.ended(summary), of: run)
+        try note(state, of: run)
       }
     }
     display.finish()
@@ -287,7 +290,11 @@ extension Sweep {
 
   private func note(_ state: SweepRow.State, of run: SweptRun) throws {
     for index in rows.indices where rows[index].run?.id == run.id { rows[index].state = state }
-    if writesTable { try directory.write(rows + excluded, of: grid) }
+    if writesTable {
+      try directory.write(rows + excluded, of: grid)
+    } else if case .lost(let reason) = state {
+      try replaceFile(at: directory.lossReport(of: run), with: Data(reason.utf8))
+    }
     guard let row = rows.first(where: { $0.run?.id == run.id }) else { return }
     progress.note("\(text(of: run)): \(row.result)")
     display.show(progress: progress.line, isMilestone: true)
@@ -312,8 +319,8 @@ extension Sweep {
     }
     if ended < all {
       display.show(
-        "the job ended with \(ended) of \(all) runs finished; see the logs in \(RunDirectory.shown(directory.tasks)), and "
-          + "repeat the command to continue")
+        "the job ended with \(ended) of \(all) runs finished; see the logs in "
+          + "\(RunDirectory.shown(directory.tasks)), and repeat the command to continue")
     }
     return failed > 0 || ended < all ? ExitStatus.failed : ExitStatus.completed
   }

@@ -26,11 +26,11 @@ public final class SweepDirectory {
     func failure(_ reason: String) -> Failure {
       Failure(description: "cannot write the sweep's directory \(path): \(reason); name one with --directory")
     }
-    if let reason = makeDirectories(path) { throw failure(reason) }
+    if task == nil, let reason = makeDirectories(path) { throw failure(reason) }
     guard let contents = try? FileManager.default.contentsOfDirectory(atPath: path) else {
       throw failure("it cannot be read as a directory")
     }
-    guard contents.isEmpty || contents.contains(Self.lockName) else {
+    guard (contents.isEmpty && task == nil) || contents.contains(Self.lockName) else {
       throw failure("it is not empty, and no sweep created it")
     }
     // The directory may be untrusted. Links could redirect files elsewhere.
@@ -72,6 +72,22 @@ extension SweepDirectory {
   /// A real run may have failed because the host was busy. A simulated run would fail again.
   func reusableResult(of run: SweptRun) -> RunSummary? {
     result(of: run).flatMap { run.kind == .simulated || $0.outcome != .failed ? $0 : nil }
+  }
+
+  /// The file in which a task says why `run` has ended without a summary.
+  func lossReport(of run: SweptRun) -> String { "\(tasks)/\(run.id).lost" }
+
+  /// What the tasks of a `JobArray` have left of `run`; nil if they have not ended it.
+  func finalState(of run: SweptRun) -> SweepRow.State? {
+    let reason = RunDirectory(path: path).read(lossReport(of: run), atMost: 1 << 16)
+    return result(of: run).map { .ended($0) } ?? reason.map { .lost(String(decoding: $0, as: UTF8.self).sanitized) }
+  }
+
+  /// Makes NFS forget which files were missing.
+  func refresh() {
+    for directory in [path, "\(path)/runs", tasks] {
+      _ = try? FileManager.default.contentsOfDirectory(atPath: directory)
+    }
   }
 
   func hasResult(of run: SweptRun) -> Bool { Self.readSummary(in: runDirectory(of: run)) != nil }

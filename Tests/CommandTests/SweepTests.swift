@@ -320,7 +320,7 @@ import Testing
     #expect(try times().filter { first[$0.key] != nil } == first)
     #expect(try Running(command).wait().errors.contains("4 of 4 runs already have results"))
     #expect(try sweep(path, in: temporary["local"]).status == 0)
-    #expect(try results() == results(in: temporary["local"]))
+    #expect(FileManager.default.contentsEqual(atPath: "\(directory)/table.md", andPath: temporary["local/table.md"]))
   }
 
   /// No launcher and no node outlives a sweep that is terminated or killed.

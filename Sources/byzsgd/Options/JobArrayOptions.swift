@@ -33,6 +33,7 @@ struct JobArrayOptions: ParsableArguments {
     try require(over == "slurm", "--over \(over.sanitized): a sweep runs only here or over slurm")
     let count = try unwrap(taskCount, "pass the number of tasks of the job array with --hosts")
     try require(count >= 1, "--hosts must be at least 1")
+    try require(slurm?.contains("--array") != true, "--slurm: omit --array, since --hosts sets the number of tasks")
     try require(0..<count ~= task ?? 0, "the array has more tasks than --hosts \(count); do not pass --array to sbatch")
   }
 
