@@ -24,6 +24,8 @@ public struct ValidationSample: Codable, Equatable, Sendable {
   public var error: Double?
   /// The number of examples whose loss is infinite or NaN; nil if there are none.
   public var overflows: Int?
+  /// A Flower app's weight of these results in means, if that is not `examples`. It may count batches, for example.
+  public var weight: Int?
 
   /// As `MAX_COUNTED_CLASSES` in `sample.py`.
   private static let maxClasses = 100_000
@@ -44,6 +46,6 @@ public struct ValidationSample: Codable, Equatable, Sendable {
     return 1...1 << 48 ~= examples && counts.count <= Self.maxClasses
       && recognised?.count ?? counts.count == counts.count
       && (counts + [overflows ?? 0]).allSatisfy { 0...examples ~= $0 }
-      && 0..<1e150 ~= error ?? 0
+      && 0..<1e150 ~= error ?? 0 && 1...1 << 48 ~= weight ?? 1
   }
 }

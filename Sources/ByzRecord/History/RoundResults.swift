@@ -31,7 +31,7 @@ package struct RoundResults: Sendable {
       own["accuracy"] = validation.accuracy
       own["loss"] = validation.loss
       metrics = [.federated: own, .central: validation.centralMetrics]
-      examples = Double(max(1, validation.sample?.examples ?? 1))
+      examples = Double(max(1, validation.sample?.weight ?? validation.sample?.examples ?? 1))
     }
   }
 

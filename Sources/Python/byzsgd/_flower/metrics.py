@@ -89,12 +89,11 @@ def validation_in(content: RecordDict, observer: Any) -> dict[str, Any]:
     measured = validation(**{**values, "loss": loss, "accuracy": accuracy})
     if observer and "sample" not in measured:
         measured = observer.added_to(measured)
-    counted = measured.get("sample", {})
-    # The app's number is the site's weight in means, even if it counts batches. Counts of another total do not fit it.
-    if (examples := count_examples(content)) and examples != counted.get("examples"):
-        measured["sample"] = {"examples": examples}
-        if "overflows" in counted or not math.isfinite(loss or 0):
-            measured["sample"]["overflows"] = 1
+    if examples := count_examples(content):
+        overflows = {} if math.isfinite(loss or 0) else {"overflows": 1}
+        sample = measured.setdefault("sample", {"examples": examples, **overflows})
+        if examples != sample["examples"]:
+            sample["weight"] = examples
     return measured
 
 
