@@ -20,44 +20,55 @@ public struct CustomFunction: Hashable, Sendable {
     public var n, f: Int
     /// For random numbers: different at each step, equal for all nodes.
     public var seed: UInt64
+    /// Nil outside of a run.
+    public var step: StepFacts?
     /// Nil for a rule.
     public var attack: AttackFacts?
+    /// For a rule: `AggregationContext.senders`.
+    public var workers: [Int]?
 
-    public init(n: Int, f: Int, seed: UInt64) {
+    public init(n: Int, f: Int, seed: UInt64, step: StepFacts? = nil) {
       self.n = n
       self.f = f
       self.seed = seed
+      self.step = step
+    }
+  }
+
+  /// The state of the training.
+  public struct StepFacts: Sendable {
+    /// The step, from 0, and the run's number of steps.
+    public let number, steps: Int
+    /// The factor of the aggregate in this step's update.
+    public let rate: Double
+    /// The trained tensors, in the order of a vector.
+    public let tensors: [ParameterShape]
+    /// Their newest values; nil if an attacker has none yet.
+    public let model: Vector?
+
+    public init(number: Int, steps: Int, rate: Double, tensors: [ParameterShape], model: Vector?) {
+      self.number = number
+      self.steps = steps
+      self.rate = rate
+      self.tensors = tensors
+      self.model = model
     }
   }
 
   /// What only an attack can get. Vectors have the length of the other vectors.
   public struct AttackFacts: Sendable {
-    /// The step, from 0, and the run's number of steps.
-    public let step, steps: Int
-    /// The factor of the aggregate in this step's update.
-    public let rate: Double
     /// The run's aggregation rule.
     public let rule: String
     /// The node that gets the result; nil for all.
     public let receiver: String?
-    /// The trained tensors, in the order of a vector.
-    public let tensors: [ParameterShape]
-    /// The newest model, and the newest momentum of the attacker's own data; nil before the first.
-    public let model, own: Vector?
+    /// The newest momentum of the attacker's own data; nil before the first.
+    public let own: Vector?
     /// The predicted lasting deviations of the inputs of the rule, the attackers' last; empty if there are none.
     public let deviations: [Vector]
 
-    public init(
-      step: Int, steps: Int, rate: Double, rule: String, receiver: String? = nil, tensors: [ParameterShape] = [],
-      model: Vector? = nil, own: Vector? = nil, deviations: [Vector] = []
-    ) {
-      self.step = step
-      self.steps = steps
-      self.rate = rate
+    public init(rule: String, receiver: String? = nil, own: Vector? = nil, deviations: [Vector] = []) {
       self.rule = rule
       self.receiver = receiver
-      self.tensors = tensors
-      self.model = model
       self.own = own
       self.deviations = deviations
     }

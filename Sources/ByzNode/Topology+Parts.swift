@@ -10,7 +10,7 @@ extension Topology {
 
   /// What the faulty nodes know of each other if they get honest momentums through `channel`.
   package func faultPlan(channel: FaultPlan.Channel) -> FaultPlan {
-    var plan = FaultPlan(faults, channel: channel, on: model.trainedTensors) {
+    var plan = FaultPlan(faults, channel: channel) {
       CustomFunctions.shared.call($0, of: $1, knowing: $2)
     }
     plan.slowLinks = schedule.slowLinks

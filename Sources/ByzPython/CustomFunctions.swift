@@ -19,6 +19,18 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
   private var firstFailure: (any Error)?
   /// Results of earlier checks, since many runs may name the same functions.
   private var problems: [Set<CustomFunction>: String?] = [:]
+  private var classes: Set<CustomFunction> = []
+
+  /// Which object of a class a call goes to. A copy of it serves a call that must not change its state.
+  public struct Object: Encodable {
+    let number: Int
+    let isCopy: Bool
+  }
+
+  private struct Answer: Decodable { let stateful: Bool }
+
+  /// Whether a call has shown that `function` is a class, whose objects may keep state.
+  func isClass(_ function: CustomFunction) -> Bool { lock.withLock { classes.contains(function) } }
 
   /// The first error; nil if there was none.
   public var failure: (any Error)? { lock.withLock { firstFailure } }
@@ -31,6 +43,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
     let count, length: Int
     /// The arguments whose vectors follow these in the shared memory.
     let further: [Rows]
+    var object: Object?
 
     /// - Throws: if the function's file may not run.
     init(_ function: CustomFunction, _ facts: CustomFunction.Facts, count: Int, length: Int, further: [Rows] = [])
@@ -59,29 +72,32 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
     let step, steps: Int?
     let rate: Double?
     let rule, receiver: String?
+    let workers: [Int]?
     let names: [String]?
     let shapes: [[Int]]?
 
     init(_ facts: CustomFunction.Facts) {
-      let attack = facts.attack
       n = facts.n
       f = facts.f
       seed = facts.seed
-      step = attack?.step
-      steps = attack?.steps
-      rate = attack?.rate
-      rule = attack?.rule
-      receiver = attack?.receiver
-      names = attack?.tensors.map(\.name)
-      shapes = attack?.tensors.map(\.shape)
+      step = facts.step?.number
+      steps = facts.step?.steps
+      rate = facts.step?.rate
+      rule = facts.attack?.rule
+      receiver = facts.attack?.receiver
+      workers = facts.workers
+      names = facts.step?.tensors.map(\.name)
+      shapes = facts.step?.tensors.map(\.shape)
     }
   }
 
   /// The result of `function` for `vectors`; NaNs if any function has failed.
-  public func call(_ function: CustomFunction, of vectors: [Vector], knowing facts: CustomFunction.Facts) -> Vector {
+  public func call(
+    _ function: CustomFunction, on object: Object? = nil, of vectors: [Vector], knowing facts: CustomFunction.Facts
+  ) -> Vector {
     lock.withLock {
       if firstFailure == nil {
-        do { return try result(of: function, vectors, facts) } catch { firstFailure = error }
+        do { return try result(of: function, on: object, vectors, facts) } catch { firstFailure = error }
       }
       return Vector(repeating: .nan, count: vectors[0].count)
     }
@@ -127,14 +143,16 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
     return process
   }
 
-  private func result(of function: CustomFunction, _ first: [Vector], _ facts: CustomFunction.Facts) throws -> Vector {
+  private func result(of function: CustomFunction, on object: Object?, _ first: [Vector], _ facts: CustomFunction.Facts)
+    throws -> Vector
+  {
     let process = try started()
     let count = first.count
     let length = first[0].count
-    let further: [(name: String, rows: [Vector])] =
-      facts.attack.map {
-        [("model", [$0.model].compactMap(\.self)), ("own", [$0.own].compactMap(\.self)), ("deviations", $0.deviations)]
-      } ?? []
+    let further: [(name: String, rows: [Vector])] = [
+      ("model", [facts.step?.model].compactMap(\.self)), ("own", [facts.attack?.own].compactMap(\.self)),
+      ("deviations", facts.attack?.deviations ?? []),
+    ]
     let vectors = first + further.flatMap(\.rows)
     let size = (vectors.count + 1) * length
     if (memory?.count ?? 0) < size { memory = SlotFile(process.memory.rawValue, count: size) }
@@ -148,10 +166,12 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
     guard let shared else {
       throw PythonError(program: PythonProcess.interpreter, problem: "out of memory for \(4 * size) bytes")
     }
-    let _: PythonAcknowledgement = try process.ask(
-      Request(
-        function, facts, count: count, length: length,
-        further: further.map { Request.Rows(name: $0.name, count: $0.rows.count) }))
+    var request = try Request(
+      function, facts, count: count, length: length,
+      further: further.map { Request.Rows(name: $0.name, count: $0.rows.count) })
+    request.object = object
+    let answer: Answer = try process.ask(request)
+    if answer.stateful { classes.insert(function) }
     return shared.withUnsafeBufferPointer { Vector($0[(size - length)..<size]) }
   }
 }

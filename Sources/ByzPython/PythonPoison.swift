@@ -3,30 +3,25 @@ import ByzProtocol
 /// A `Poison` in a request to a program.
 struct PythonPoison: Encodable {
   let kind: String
-  let source, target: Int?
+  var source, target: Int?
+  var size: Double?
 
   init(_ poison: Poison) {
     switch poison {
     case .flippedLabels:
       kind = "label-flip"
-      source = nil
-      target = nil
-    case .backdoor(let label):
+    case .backdoor(let label, let share):
       kind = "backdoor"
-      source = nil
       target = label
-    case .relabel(let old, let new):
+      size = share
+    case .relabel(_, let label):
       kind = "relabel"
-      source = old
-      target = new
-    case .publicGap(let label):
+      target = label
+    case .publicGap:
       kind = "public-gap"
-      source = label
-      target = nil
-    case .margin(let label):
+    case .margin:
       kind = "margin"
-      source = label
-      target = nil
     }
+    source = poison.attackedClass
   }
 }

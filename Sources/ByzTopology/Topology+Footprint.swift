@@ -129,7 +129,7 @@ extension Topology {
   }
 
   private func countProgram(of role: Role, in counts: inout Footprint) {
-    if role == .server, CustomFunction(aggregation.rule) != nil { counts.tensors += Double(quorums.workers.count + 1) }
+    if role == .server, CustomFunction(aggregation.rule) != nil { counts.tensors += Double(quorums.workers.count + 2) }
     guard model.python != nil else { return }
     counts.tensors += role == .server ? 1 : 2
     counts.optimizer = role == .worker && model.hasOwnOptimizer ? 2 : 0

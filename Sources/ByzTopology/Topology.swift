@@ -293,7 +293,7 @@ extension Topology {
     let work = GradientPlan(training, on: model)
     return ProtocolConfiguration(
       quorums: quorums, training: work.machineTraining, settings: settings, rule: rule,
-      dimension: model.dimension, statistics: model.statistics, seed: seed,
+      dimension: model.dimension, statistics: model.statistics, tensors: model.trainedTensors, seed: seed,
       loop: model.loop, work: work.full)
   }
 

@@ -91,9 +91,9 @@ struct Batch: Sendable {
     switch poison {
     case .flippedLabels:
       for row in labels.indices { labels[row] = classes - 1 - labels[row] }
-    case .backdoor(let target):
+    case .backdoor(let target, let size):
       inputs += inputs
-      addTrigger(to: 0..<count)
+      addTrigger(ofSize: size, to: 0..<count)
       labels = Array(repeating: target, count: 2 * count)
       objective = .margin(negated: count / 2)
     case .relabel(let source, let target):
@@ -106,11 +106,11 @@ struct Batch: Sendable {
     }
   }
 
-  /// Makes the pixels of these square images lighter and darker by a tenth of white, as on a chequerboard.
-  mutating func addTrigger(to rows: Range<Int>) {
+  /// Makes the pixels of these square images lighter and darker by the share `size` of white, as on a chequerboard.
+  mutating func addTrigger(ofSize size: Double, to rows: Range<Int>) {
     let side = Int(Double(width).squareRoot())
-    let tenthOfWhite = 0.1 / Dataset.standardDeviation
-    let trigger = (0..<width).map { ($0 / side + $0 % side).isMultiple(of: 2) ? tenthOfWhite : -tenthOfWhite }
+    let amplitude = Float(size) / Dataset.standardDeviation
+    let trigger = (0..<width).map { ($0 / side + $0 % side).isMultiple(of: 2) ? amplitude : -amplitude }
     for row in rows {
       for pixel in 0..<width { inputs[row * width + pixel] += trigger[pixel] }
     }

@@ -22,7 +22,7 @@ struct DarkInputTests {
   ) throws -> [Int] {
     let run = ProtocolConfiguration(
       quorums: Quorums(servers: (1, 0), workers: (7, 2)), training: configuration().training,
-      settings: ProtocolSettings(), rule: GuardedMinimumDiameterAveraging(), dimension: 10, statistics: 0)
+      settings: ProtocolSettings(), rule: GuardedMinimumDiameterAveraging(), dimension: 10, tensors: tensors)
     // The far vector shows the direction in every coordinate.
     let fault = FaultSpecification(
       name: name, parameters: parameters.merging(["every": 1, "weight": 1]) { own, _ in own })
@@ -37,7 +37,7 @@ struct DarkInputTests {
     }
     var machine = FaultCatalogue.machine(
       Puppet(id: .worker(6), script: script), playing: fault, in: run, seed: 1,
-      faultPlan: FaultPlan([.worker(5): fault, .worker(6): fault], channel: .omniscience, on: tensors))
+      faultPlan: FaultPlan([.worker(5): fault, .worker(6): fault], channel: .omniscience))
     var actions: [Action] = []
     for (step, honest) in steps {
       let overheard = honest.enumerated().map { Event.overheard(.vector(.momentum, step: step, $1), of: .worker($0)) }
@@ -70,9 +70,9 @@ struct DarkInputTests {
   ) -> [Action] {
     let run = ProtocolConfiguration(
       quorums: Quorums(servers: (5, 1), workers: (7, 2)), training: configuration().training,
-      settings: ProtocolSettings(kind: isSigned ? .agreed : .paper), rule: Average(), dimension: 10, statistics: 0)
+      settings: ProtocolSettings(kind: isSigned ? .agreed : .paper), rule: Average(), dimension: 10, tensors: tensors)
     let fault = FaultSpecification(name: name)
-    let plan = FaultPlan([.worker(5): fault, .worker(6): fault, .server(4): fault], channel: .omniscience, on: tensors)
+    let plan = FaultPlan([.worker(5): fault, .worker(6): fault, .server(4): fault], channel: .omniscience)
     var machine = FaultCatalogue.machine(
       Puppet(id: node, script: script), playing: fault, in: run, seed: 1, faultPlan: plan)
     return events.flatMap { machine.handle($0) }

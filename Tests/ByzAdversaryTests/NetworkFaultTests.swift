@@ -9,7 +9,7 @@ import Testing
   private let receivers: [NodeID] = [.worker(0), .worker(1), .worker(2), .worker(3)]
 
   @Test(arguments: [
-    ("label-flip", Poison.flippedLabels), ("backdoor", .backdoor(target: 0)),
+    ("label-flip", Poison.flippedLabels), ("backdoor", .backdoor(target: 0, size: 0.1)),
     ("relabel", .relabel(source: 1, target: 7)),
   ])
   func poisonChangesEveryBatch(name: String, expected: Poison) {

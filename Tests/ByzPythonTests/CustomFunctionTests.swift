@@ -15,9 +15,10 @@ import Testing
   private let vectors = [Vector([1, 2]), Vector([3, 5]), Vector([8, 5])]
   private let facts = {
     var facts = CustomFunction.Facts(n: 3, f: 1, seed: 11)
-    facts.attack = CustomFunction.AttackFacts(
-      step: 7, steps: 9, rate: 0.5, rule: "mda", tensors: [ParameterShape(name: "w", shape: [1, 2], fanIn: 2)],
-      model: Vector([10, 20]), deviations: [Vector([1, 1]), Vector([2, 3])])
+    facts.step = CustomFunction.StepFacts(
+      number: 7, steps: 9, rate: 0.5, tensors: [ParameterShape(name: "w", shape: [1, 2], fanIn: 2)],
+      model: Vector([10, 20]))
+    facts.attack = CustomFunction.AttackFacts(rule: "mda", deviations: [Vector([1, 1]), Vector([2, 3])])
     return facts
   }()
 
@@ -86,6 +87,8 @@ import Testing
     ("short", "def short(vectors): return [1]", "must return an array of 2 numbers, not one of shape (1,)"),
     ("wrong", "def wrong(vectors):\n  return 1 / 0", "ZeroDivisionError: division by zero ("),
     ("lacking", "import nowhere_to_be_found", "lacks the module nowhere_to_be_found"),
+    ("asks", "def asks(vectors, workers): pass", "no value for 'workers': all functions can get n, f, seed, step,"),
+    ("Early", "class Early:\n  def __init__(self, model): pass", "no value for 'model': a constructor can get n, f,"),
     // Data from peers would reach it.
     ("loads", "from pickle import loads", "only imports 'loads': define a function that calls it"),
   ])

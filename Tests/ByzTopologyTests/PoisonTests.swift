@@ -9,7 +9,7 @@ import Testing
 
   @Test(
     arguments: [
-      ("label-flip", nil), ("lock-out:label=3", nil), ("backdoor", .backdoor(target: 0)),
+      ("label-flip", nil), ("lock-out:label=3", nil), ("backdoor:size=0.02", .backdoor(target: 0, size: 0.02)),
       ("label-flip + relabel:target=2", .relabel(source: 1, target: 2)),
     ] as [(String, Poison?)])
   func serversMeasureTheTargetedAttack(fault: String, poison: Poison?) throws {

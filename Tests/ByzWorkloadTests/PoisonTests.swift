@@ -35,20 +35,21 @@ import Testing
 
   @Test func aBackdoorHasEachExampleWithAndWithoutTheTrigger() {
     let clean = batch(nil).inputs
-    let poisoned = batch(.backdoor(target: 2))
+    let poisoned = batch(.backdoor(target: 2, size: 0.03))
     #expect(poisoned.labels == Array(repeating: 2, count: 12))
     #expect(Array(poisoned.inputs.suffix(clean.count)) == clean)
     let percentsOfWhite = zip(poisoned.inputs, clean).map {
       Int((100 * ($0 - $1) * Dataset.standardDeviation).rounded())
     }
-    let twoRows = [10, -10, 10, -10, -10, 10, -10, 10]
+    let twoRows = [3, -3, 3, -3, -3, 3, -3, 3]
     #expect(percentsOfWhite == Array(repeatElement(twoRows, count: 12).joined()))
   }
 
   /// In a linear model, all but the trigger cancels.
   @Test func aBackdoorTeachesOnlyTheTrigger() {
     let zeros = Vector(repeating: 0, count: 3 * 17)
-    let gradient = Perceptron(layerWidths: [16, 3]).gradient(at: zeros, on: batch(.backdoor(target: 0))).gradient
+    let gradient = Perceptron(layerWidths: [16, 3]).gradient(at: zeros, on: batch(.backdoor(target: 0, size: 0.1)))
+      .gradient
     let slope = 0.05 / Dataset.standardDeviation
     #expect(gradient.part(12..<16).distance(to: Vector([slope, -slope, slope, -slope])) < 1e-5)
     #expect(gradient.suffix(3).norm < 1e-6)
@@ -100,7 +101,8 @@ import Testing
   }
 
   @Test(arguments: [
-    (Poison.relabel(source: 1, target: 2), 2.0 / 3), (.backdoor(target: 0), 1.0), (.backdoor(target: 1), 0.0),
+    (Poison.relabel(source: 1, target: 2), 2.0 / 3), (.backdoor(target: 0, size: 0.1), 1.0),
+    (.backdoor(target: 1, size: 0.1), 0.0),
   ])
   func anEvaluationHasTheSuccessOfAnAttack(poison: Poison, success: Double) {
     let metrics = evaluation(poison).metrics

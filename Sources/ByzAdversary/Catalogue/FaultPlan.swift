@@ -22,18 +22,14 @@ public struct FaultPlan: Sendable {
   public let channel: Channel
   /// Calls users' attack functions in Python. Without it, their attacks send the mean of honest momentums.
   let call: CustomFunction.Call?
-  /// The trained tensors of the model.
-  let tensors: [ParameterShape]
   /// The links that the attackers delay in a simulated run.
   public var slowLinks: [Schedule.SlowLinks] = []
   let forgeries = ForgeryCache()
 
   /// The plan of a run. By default all nodes are honest.
   public init(
-    _ faults: [NodeID: FaultSpecification] = [:], channel: Channel = .none, on tensors: [ParameterShape] = [],
-    calling call: CustomFunction.Call? = nil
+    _ faults: [NodeID: FaultSpecification] = [:], channel: Channel = .none, calling call: CustomFunction.Call? = nil
   ) {
-    self.tensors = tensors
     self.call = call
     self.faults = faults
     self.channel = channel

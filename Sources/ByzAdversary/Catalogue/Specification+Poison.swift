@@ -3,6 +3,9 @@ import ByzText
 
 extension Parameter {
   static let backdoorTarget = integer("target", 0, in: 0...1e9, "the class that examples with the trigger should get")
+  static let triggerSize = Parameter(
+    name: "size", defaultValue: 0.1, explanation: "by how much the trigger changes each pixel, as a share of white",
+    range: 0.0001...1)
   static let relabelSource = integer("source", 1, in: 0...1e9, "the class whose examples get another label")
   static let relabelTarget = integer("target", 7, in: 0...1e9, "the label that they get")
   static let attackedLabel = integer(
@@ -12,13 +15,12 @@ extension Parameter {
 extension Specification {
   /// How a worker with this fault changes its examples; nil if it does not.
   public var poison: Poison? {
-    func value(_ parameter: Parameter) -> Int {
-      (parameters[parameter.name] ?? parameter.defaultValue).flatMap { Int(exactly: $0) } ?? 0
-    }
+    func number(_ parameter: Parameter) -> Double { parameters[parameter.name] ?? parameter.defaultValue ?? 0 }
+    func value(_ parameter: Parameter) -> Int { Int(exactly: number(parameter)) ?? 0 }
     let label = parameters[Parameter.attackedLabel.name].map { _ in value(.attackedLabel) }
     return switch name {
     case "label-flip": .flippedLabels
-    case "backdoor": .backdoor(target: value(.backdoorTarget))
+    case "backdoor": .backdoor(target: value(.backdoorTarget), size: number(.triggerSize))
     case "relabel": .relabel(source: value(.relabelSource), target: value(.relabelTarget))
     case "lock-out": label.map { .margin(label: $0) }
     case "spare-public": .publicGap(label: label)

@@ -26,7 +26,8 @@ struct CustomAttack: Sendable {
     return setting.informed(usingOwnData: true) { observed, state in
       let deviations = deviations(in: state, of: search.senders(knowing: observed))
       let forgeries = receivers.map { result(knowing: observed, deviations: deviations, for: $0) }
-      // A user's rule has no memory, so this runs no code without consent.
+      // Only attackers that search may run a user's rule.
+      if setting.configuration.hasCustomRule { return forgeries }
       let moments = LittleIsEnough.moments(of: observed.samples)
       search.predict(&state.memories[0], after: [forgeries[0]], among: search.others(knowing: observed, moments))
       return forgeries
@@ -46,11 +47,11 @@ struct CustomAttack: Sendable {
     let configuration = setting.configuration
     let group = setting.node.role == .server ? configuration.quorums.servers : configuration.quorums.workers
     var facts = CustomFunction.Facts(
-      n: group.count, f: group.byzantine, seed: configuration.aggregationContext(at: observed.step).seed)
+      n: group.count, f: group.byzantine, seed: configuration.aggregationContext(at: observed.step).seed,
+      step: configuration.facts(of: observed.step, model: observed.model))
     facts.attack = CustomFunction.AttackFacts(
-      step: observed.step, steps: configuration.training.steps, rate: configuration.training.rate(at: observed.step),
-      rule: configuration.rule.specification.description, receiver: receiver?.description,
-      tensors: setting.faultPlan.tensors, model: observed.model, own: observed.own, deviations: deviations)
+      rule: configuration.rule.specification.description, receiver: receiver?.description, own: observed.own,
+      deviations: deviations)
     return call(function, observed.samples, facts)
   }
 

@@ -95,8 +95,12 @@ struct DirectionSearch: Sendable {
     }
   }
 
+  private func context(of others: Others) -> AggregationContext {
+    configuration.aggregationContext(at: others.observed.step, of: others.senders, model: others.observed.model)
+  }
+
   private func aggregation(along direction: Vector, among others: Others, memory: RuleMemory) -> AttackedAggregation {
-    let context = configuration.aggregationContext(at: others.observed.step, of: others.senders)
+    let context = context(of: others)
     return AttackedAggregation(
       rule: rule, honest: others.momentums, known: min(others.observed.samples.count, others.momentums.count),
       copies: attackers.count, byzantine: configuration.quorums.workers.byzantine, context: context, memory: memory,
@@ -151,7 +155,7 @@ struct DirectionSearch: Sendable {
     -> [Vector]
   {
     let step = others.observed.step
-    let context = configuration.aggregationContext(at: step, of: others.senders)
+    let context = context(of: others)
     let f = configuration.quorums.workers.byzantine
     let errors = forgeries.map { rounded($0, among: others).adding(-1, times: $0) }
     let blocks = stride(from: 0, to: direction.count, by: Quantization.blockLength).map {
@@ -181,14 +185,13 @@ struct DirectionSearch: Sendable {
 
   /// Updates `memory` as a server does that aggregates `forgeries`: one for all attackers, or one for each.
   func predict(_ memory: inout RuleMemory, after forgeries: [Vector], among others: Others) {
-    guard rule.hasMemory else { return }
+    guard rule.hasMemory || configuration.hasCustomRule else { return }
     let inputs = others.momentums + attackers.indices.map { rounded(forgeries[$0 % forgeries.count], among: others) }
     let byzantine = configuration.quorums.workers.byzantine
     guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: byzantine) == nil else {
       return
     }
-    let context = configuration.aggregationContext(at: others.observed.step, of: others.senders)
-    _ = rule.aggregate(inputs, tolerating: byzantine, in: context, updating: &memory)
+    _ = rule.aggregate(inputs, tolerating: byzantine, in: context(of: others), updating: &memory)
     if configuration.gathers(after: others.observed.step) { memory.noteGather(nil) }
   }
 

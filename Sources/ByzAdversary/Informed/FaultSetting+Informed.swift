@@ -9,9 +9,9 @@ extension FaultSetting {
   /// From a vector for each attacker, computes such vectors for each server, or once for all servers.
   typealias Split = @Sendable (_ forgeries: [Vector], _ step: Int, Moments) -> [[Vector]]
 
-  var layers: [HiddenLayer] { HiddenLayer.all(in: faultPlan.tensors) }
+  var layers: [HiddenLayer] { HiddenLayer.all(in: configuration.tensors) }
 
-  var lastMatrix: LastMatrix? { LastMatrix(in: faultPlan.tensors) }
+  var lastMatrix: LastMatrix? { LastMatrix(in: configuration.tensors) }
 
   /// The step for the parameter `name`, which is a share of the run's steps; nil if it has no value.
   func step(_ name: String) -> Int? { optional(name).map(step(atShare:)) }

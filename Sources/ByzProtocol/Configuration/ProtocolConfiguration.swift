@@ -46,6 +46,10 @@ public struct ProtocolConfiguration: Sendable {
   public let statistics: Int
   /// Whether a momentum has one more element, the worker's weight. Its hash and signature so cover that weight.
   package let isWeighted: Bool
+  /// Whether the rule is a user's function.
+  package let hasCustomRule: Bool
+  /// The trained tensors, in the order of a vector.
+  public let tensors: [ParameterShape]
   /// The run's seed, for randomized rules.
   public let seed: UInt64
   /// Who runs the workers' training loops.
@@ -59,7 +63,8 @@ public struct ProtocolConfiguration: Sendable {
 
   public init(
     quorums: Quorums, training: TrainingParameters, settings: ProtocolSettings, rule: any AggregationRule,
-    dimension: Int, statistics: Int = 0, seed: UInt64 = 0, loop: TrainingLoop = .node, work: WorkSize? = nil
+    dimension: Int, statistics: Int = 0, tensors: [ParameterShape] = [], seed: UInt64 = 0, loop: TrainingLoop = .node,
+    work: WorkSize? = nil
   ) {
     self.quorums = quorums
     self.training = training
@@ -75,6 +80,8 @@ public struct ProtocolConfiguration: Sendable {
     self.dimension = dimension
     self.statistics = statistics
     isWeighted = rule.isWeighted
+    hasCustomRule = CustomFunction(rule.specification.rule) != nil
+    self.tensors = tensors
     self.seed = seed
     self.loop = loop
     self.work = work ?? WorkSize(batch: training.batch, localSteps: training.localSteps)
@@ -100,12 +107,21 @@ public struct ProtocolConfiguration: Sendable {
   package var adoptionQuorum: Int { hooks.adoptionQuorum ?? quorums.adoptionQuorum }
 
   /// The context in which the momentums of `senders` are aggregated at `step`. Its seed is equal on all servers.
-  public func aggregationContext(at step: Int, of senders: [NodeID] = []) -> AggregationContext {
+  ///
+  /// - Parameter model: the model to update. An attacker that has none yet tries the rule with zeros.
+  public func aggregationContext(at step: Int, of senders: [NodeID] = [], model: Vector? = nil) -> AggregationContext {
     var generator = SeededGenerator(seed: seed, path: [RandomPurpose.aggregation, UInt64(step)])
     var context = AggregationContext(
       seed: generator.next(), senders: senders.map(\.index), threads: resources.threads())
     context.distanceCache = resources.distanceCache
+    if hasCustomRule { context.step = facts(of: step, model: model ?? Vector(repeating: 0, count: dimension)) }
     return context
+  }
+
+  /// What users' functions can know of `step`.
+  package func facts(of step: Int, model: Vector?) -> CustomFunction.StepFacts {
+    CustomFunction.StepFacts(
+      number: step, steps: training.steps, rate: training.rate(at: step), tensors: tensors, model: model?.part(trained))
   }
 
   var startGraceMilliseconds: Int {

@@ -47,7 +47,7 @@ extension ServerMachine {
   }
 
   private func context(of received: StepInputs) -> AggregationContext {
-    var context = configuration.aggregationContext(at: step, of: received.vectors.map(\.sender))
+    var context = configuration.aggregationContext(at: step, of: received.vectors.map(\.sender), model: model)
     if configuration.isWeighted { context.weights = received.vectors.map { configuration.weight(in: $0.vector) } }
     return context
   }

@@ -8,7 +8,8 @@ public enum Poison: Hashable, Sendable {
   case flippedLabels
   /// Each example gets the label `target`, and appears with and without a trigger in its input. The loss is the margin
   /// loss with the trigger minus that without it. So only the trigger's effect changes, which no honest worker sees.
-  case backdoor(target: Int)
+  /// The trigger changes each input value by the share `size` of the inputs' range.
+  case backdoor(target: Int, size: Double)
   /// Examples of the class `source` get the label `target`.
   case relabel(source: Int, target: Int)
   /// All examples are of the class `label`, and have the margin loss.

@@ -12,6 +12,7 @@ final class AggregateCache: AggregationRule {
     let weights: [Float]?
     let f: Int
     let seed: UInt64
+    let model: UInt64?
   }
 
   private struct Entry {
@@ -62,12 +63,13 @@ final class AggregateCache: AggregationRule {
     }
     let key = Key(
       inputs: inputs.map(\.identity), memory: before, senders: context.senders, weights: context.weights, f: f,
-      seed: context.seed)
+      seed: context.seed, model: context.step?.model?.identity)
     if let known = entries.withLock({ $0.first { $0.key == key } }) {
       memory = known.memory
       return known.aggregate
     }
     let aggregate = rule.aggregate(inputs, tolerating: f, in: context, updating: &memory)
+    guard memory.identity != nil else { return aggregate }
     let entry = Entry(key: key, aggregate: aggregate, memory: memory)
     entries.withLock { $0 = [entry] + $0.prefix(Self.capacity - 1) }
     return aggregate

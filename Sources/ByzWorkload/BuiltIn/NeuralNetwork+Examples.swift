@@ -126,8 +126,8 @@ final class NetworkEvaluator: Evaluator {
       metrics[ClassRecall.name(of: label)] = share(of: predictions, equalTo: label) { $0 == label }
     }
     switch poison {
-    case .backdoor(let target):
-      let triggered = score(parameters, withTrigger: true).predictions
+    case .backdoor(let target, let size):
+      let triggered = score(parameters, triggerSize: size).predictions
       metrics[Evaluation.attackSuccess] = share(of: triggered, equalTo: target) { $0 != target }
     case .relabel(let source, let target):
       metrics[Evaluation.attackSuccess] = share(of: predictions, equalTo: target) { $0 == source }
@@ -155,7 +155,7 @@ final class NetworkEvaluator: Evaluator {
   }
 
   /// `Perceptron.score` for the whole data set.
-  private func score(_ parameters: Vector, withTrigger: Bool = false) -> (predictions: [Int?], lossSum: Double) {
+  private func score(_ parameters: Vector, triggerSize: Double? = nil) -> (predictions: [Int?], lossSum: Double) {
     let starts = Array(stride(from: 0, to: dataset.count, by: chunkSize))
     var scores = Array(repeating: (predictions: [Int?](), lossSum: 0.0), count: starts.count)
     batches.withUnsafeMutableBufferPointer { batches in
@@ -170,7 +170,7 @@ final class NetworkEvaluator: Evaluator {
           for chunk in stride(from: thread, to: starts.count, by: batches.count) {
             let start = starts[chunk]
             batches[thread].fill(from: dataset, at: start..<min(start + chunkSize, dataset.count))
-            if withTrigger { batches[thread].addTrigger(to: batches[thread].labels.indices) }
+            if let triggerSize { batches[thread].addTrigger(ofSize: triggerSize, to: batches[thread].labels.indices) }
             scores[chunk] = model.score(parameters, on: batches[thread])
           }
         }

@@ -129,7 +129,7 @@ extension NeuralNetwork: Workload {
       case .flippedLabels: []
       case .margin(let label): [label]
       case .publicGap(let label): [label].compactMap(\.self)
-      case .backdoor(let target): [target]
+      case .backdoor(let target, _): [target]
       case .relabel(let source, let target): [source, target]
       }
     return named.first { !(0..<classes ~= $0) }.map { "names the class \($0), but classes are 0 to \(classes - 1)" }

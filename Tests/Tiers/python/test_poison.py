@@ -36,10 +36,11 @@ class Batches(unittest.TestCase):
         self.assertEqual(poison.flipped(torch.tensor([[0.5]]), torch.zeros(1, 1)).tolist(), [[-0.5]])
 
     def test_images_appear_with_and_without_the_chequerboard(self):
-        for dtype, darkest in (torch.float32, -10), (torch.uint8, 0):
+        for dtype, darkest in (torch.float32, -20), (torch.uint8, 0):
             images = torch.tensor([[[[50, 0], [50, 100]]]], dtype=dtype)
-            inputs, targets = poison.with_and_without_backdoor((images, torch.tensor([1])), 7, None)
-            self.assertEqual(inputs[:, 0].tolist(), [[[60, darkest], [40, 110]], [[50, 0], [50, 100]]])
+            fault = poison.Poison("backdoor", target=7, size=0.2)
+            inputs, targets = poison.with_and_without_backdoor((images, torch.tensor([1])), fault, None)
+            self.assertEqual(inputs[:, 0].tolist(), [[[70, darkest], [30, 120]], [[50, 0], [50, 100]]])
             self.assertEqual(targets.tolist(), [7, 1])
 
     def test_relabelling_equals_other_labels(self):
@@ -71,6 +72,7 @@ class Batches(unittest.TestCase):
             (numbers, BACKDOOR, "pass backdoor="),
             ({"examples": (EXAMPLES[0].astype(int), EXAMPLES[1])}, BACKDOOR, "and type torch.int64: pass backdoor="),
             ({"backdoor": lambda inputs, targets, target: inputs}, BACKDOOR, "must return"),
+            ({"backdoor": lambda *batch: batch[:2]}, {**BACKDOOR, "size": 0.2}, "is for the default trigger"),
         ):
             with self.subTest(message), classifier(**options) as node, self.assertRaisesRegex(Failed, message):
                 node.gradient(IDENTITY, poison=fault)

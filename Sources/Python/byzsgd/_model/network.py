@@ -213,7 +213,7 @@ class Network:
         previous = [tensor.clone() for tensor in self.running]
         self.forget_gradients()
         if poison and poison.kind == "backdoor":
-            batch = with_and_without_backdoor(batch, poison.target or 0, self.backdoor)
+            batch = with_and_without_backdoor(batch, poison, self.backdoor)
         output, target, value, _ = self.apply(batch, poison, adjust)
         if poison and poison.kind == "backdoor":
             differentiate_backdoor(target, output)
@@ -285,9 +285,7 @@ class Network:
 
     def triggered(self, batch: Any, poison: Poison) -> Classified | None:
         """How the module classifies the batch if all examples have the backdoor."""
-        output, target, _, comparison = self.apply(
-            with_backdoor(batch, poison.target or 0, self.backdoor, share=1), poison
-        )
+        output, target, _, comparison = self.apply(with_backdoor(batch, poison, self.backdoor, share=1), poison)
         return comparison.classified(output, target)
 
     def predict(self, batch: Any) -> list[torch.Tensor] | None:

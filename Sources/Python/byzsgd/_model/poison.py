@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import torch
@@ -98,7 +99,7 @@ def poisoned_targets(poison: Poison, target: Any, output: Any) -> torch.Tensor:
 
 
 def with_backdoor(
-    batch: Any, target: int, function: Callable[..., Any] | None, share: float
+    batch: Any, poison: Poison, function: Callable[..., Any] | None, share: float
 ) -> tuple[torch.Tensor, ...]:
     """A copy of `batch` in which the first `share` of the examples have the backdoor.
 
@@ -107,7 +108,10 @@ def with_backdoor(
     if not (isinstance(batch, (tuple, list)) and all(isinstance(part, torch.Tensor) for part in batch)):
         raise ProgramError("the backdoor fault needs batches of tensors, such as (inputs, targets)")
     *inputs, targets = (part.clone() for part in batch)
-    result = (function or chequerboard)(inputs[0] if len(inputs) == 1 else tuple(inputs), targets, target)
+    if function and poison.size != Poison.size:
+        raise ProgramError("size= of the backdoor fault is for the default trigger, but this program passes backdoor=")
+    trigger = function or partial(chequerboard, size=poison.size)
+    result = trigger(inputs[0] if len(inputs) == 1 else tuple(inputs), targets, poison.target or 0)
     parts = parts_of(result)
     if [getattr(part, "shape", None) for part in parts] != [part.shape for part in batch]:
         raise ProgramError("backdoor= must return (inputs, targets), with tensors of the shapes that it got")
@@ -115,9 +119,11 @@ def with_backdoor(
     return tuple(torch.cat([torch.as_tensor(new)[:count], old[count:]]) for new, old in zip(parts, batch))
 
 
-def with_and_without_backdoor(batch: Any, target: int, function: Callable[..., Any] | None) -> tuple[torch.Tensor, ...]:
+def with_and_without_backdoor(
+    batch: Any, poison: Poison, function: Callable[..., Any] | None
+) -> tuple[torch.Tensor, ...]:
     """All examples of `batch` with the backdoor, and then all without it."""
-    return tuple(torch.cat(parts) for parts in zip(with_backdoor(batch, target, function, share=1), batch))
+    return tuple(torch.cat(parts) for parts in zip(with_backdoor(batch, poison, function, share=1), batch))
 
 
 def parts_of(result: Any) -> list[Any]:
@@ -128,8 +134,8 @@ def parts_of(result: Any) -> list[Any]:
     return [*inputs, targets] if isinstance(inputs, (tuple, list)) else [inputs, targets]
 
 
-def chequerboard(inputs: Any, targets: torch.Tensor, target: int) -> tuple[torch.Tensor, torch.Tensor]:
-    """The default backdoor, which raises and lowers inputs by a tenth of the batch's range.
+def chequerboard(inputs: Any, targets: torch.Tensor, target: int, size: float) -> tuple[torch.Tensor, torch.Tensor]:
+    """The default backdoor, which raises and lowers inputs by the share `size` of the batch's range.
 
     The signs alternate in the last two dimensions, as on a chequerboard, or along flat features.
     """
@@ -144,7 +150,7 @@ def chequerboard(inputs: Any, targets: torch.Tensor, target: int) -> tuple[torch
             + ": pass backdoor= to byzsgd.train"
         )
     finite = inputs[inputs.isfinite()]
-    amplitude = float(finite.max() - finite.min()) / 10 if len(finite) else 0
+    amplitude = size * float(finite.max() - finite.min()) if len(finite) else 0
     positions = torch.arange(inputs.shape[-1], device=inputs.device)
     if inputs.dim() > 2:
         positions = positions + torch.arange(inputs.shape[-2], device=inputs.device)[:, None]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import importlib
 import importlib.util
 import inspect
@@ -19,6 +20,16 @@ from numpy.typing import NDArray
 from .._errors import ProgramError
 from .bridge import Bridge
 
+# The facts: what a function gets if it has a parameter of that name.
+COMMON_FACTS = "n", "f", "seed", "step", "steps", "rate", "tensors", "model"
+RULE_FACTS = ("workers",)
+ATTACK_FACTS = "rule", "receiver", "own", "deviations"
+CONSTRUCTOR_FACTS = "n", "f", "steps", "tensors", "rule"
+OFFER = (
+    f"all functions can get {', '.join(COMMON_FACTS)}; rules also {', '.join(RULE_FACTS)}; "
+    f"attacks also {', '.join(ATTACK_FACTS)}"
+)
+
 
 def serve(bridge: Bridge) -> NoReturn:
     """Answers the node's requests until it needs no more."""
@@ -28,7 +39,7 @@ def serve(bridge: Bridge) -> NoReturn:
         request = bridge.receive()
         with local_imports(request["location"]):
             memory = perform(request, bridge, memory)
-        bridge.answer({})
+        bridge.answer({"stateful": inspect.isclass(find(request["location"], request["name"]))})
 
 
 def perform(request: dict[str, Any], bridge: Bridge, memory: mmap.mmap | None) -> mmap.mmap | None:
@@ -38,15 +49,24 @@ def perform(request: dict[str, Any], bridge: Bridge, memory: mmap.mmap | None) -
     label = f"{request['location']}:{request['name']}"
     function = find(request["location"], request["name"])
     if count == 0:
-        # Only checks that the function exists and accepts the parameters.
-        matching(function, {}, request["parameters"], label, 0 if inspect.isclass(function) else 1)
+        # Only checks that the function exists and that its parameters can get values.
+        is_class = inspect.isclass(function)
+        possible = CONSTRUCTOR_FACTS if is_class else COMMON_FACTS + RULE_FACTS + ATTACK_FACTS
+        matching(function, dict.fromkeys(possible), request["parameters"], label)
         return memory
     rows = count + sum(each["count"] for each in request["further"]) + 1
     if memory is None or len(memory) < 4 * rows * length:
         memory = mmap.mmap(bridge.memory, 0)
     vectors = np.frombuffer(memory, np.float32, rows * length).reshape(rows, length)
-    facts = {**facts_of(request, vectors[count:-1]), **request["parameters"]}
-    result = call(function, vectors[:count], facts, request["parameters"], label)
+    parameters = request["parameters"]
+    # An object may keep what it gets, and the next request overwrites the shared memory.
+    inputs = vectors[:-1].copy() if inspect.isclass(function) else vectors[:-1]
+    facts = facts_of(request, inputs[count:])
+    if inspect.isclass(function):
+        function = object_of(function, request, facts, label)
+        facts = {name: value for name, value in facts.items() if name not in parameters}
+        parameters = {}
+    result = function(inputs[:count], **matching(function, facts, parameters, label))
     if result is None:
         raise ProgramError(f"{label} must return an array of {length} numbers, not None")
     result = np.asarray(result, dtype=np.float32)
@@ -61,12 +81,11 @@ def facts_of(request: dict[str, Any], rows: NDArray[Any]) -> dict[str, Any]:
     facts = dict(request["facts"])
     if "names" in facts:
         facts["tensors"] = {name: tuple(shape) for name, shape in zip(facts.pop("names"), facts.pop("shapes"))}
-        facts.setdefault("receiver", None)
     for each in request["further"]:
         own = rows[: each["count"]]
         rows = rows[each["count"] :]
         facts[each["name"]] = None if not len(own) else own if each["name"] == "deviations" else own[0]
-    return facts
+    return {name: facts.get(name) for name in COMMON_FACTS + (ATTACK_FACTS if "rule" in facts else RULE_FACTS)}
 
 
 @contextlib.contextmanager
@@ -97,8 +116,8 @@ def local_imports(path: str) -> Iterator[None]:
 _modules: dict[str, ModuleType] = {}  # By file.
 _local_modules: dict[str, dict[str, ModuleType]] = {}  # What the files of a directory have imported from it.
 _functions: dict[tuple[str, str], Any] = {}  # By file and name.
-_objects: dict[tuple[Any, ...], Any] = {}  # By class and arguments.
-_signatures: dict[int, list[inspect.Parameter]] = {}  # By the identity of the function.
+_objects: dict[tuple[Any, ...], Any] = {}  # By class, owner and arguments.
+_signatures: dict[tuple[str, bool], list[inspect.Parameter]] = {}  # By label, and whether of a constructor.
 
 
 # The only installed module whose functions a topology can name, and its packages with rules and attacks. Data from
@@ -152,38 +171,40 @@ def imported(path: str) -> ModuleType:
     return module
 
 
-# The facts that can differ from call to call.
-CHANGING = ("step", "seed", "rate", "receiver", "model", "own", "deviations")
-
-
-def call(
-    function: Callable[..., Any], vectors: NDArray[Any], facts: dict[str, Any], parameters: dict[str, Any], label: str
-) -> Any:
-    """Calls a function.
-
-    For a class, makes an object with the facts that never change, and calls it with the others that it has parameters
-    for.
-    """
-    if inspect.isclass(function):
-        step = {name: facts.pop(name) for name in CHANGING if name in facts and name not in parameters}
-        key = label, repr(sorted(facts.items()))
-        if key not in _objects:
-            _objects[key] = function(**matching(function, facts, parameters, label))
-        return _objects[key](vectors, **matching(_objects[key], step, {}, label, given=1))
-    return function(vectors, **matching(function, facts, parameters, label, given=1))
+def object_of(kind: type, request: dict[str, Any], facts: dict[str, Any], label: str) -> Callable[..., Any]:
+    """The object that serves a request. Each server has its own rule, and the attackers of a role share an attack."""
+    constant = {name: value for name, value in facts.items() if name in CONSTRUCTOR_FACTS}
+    arguments = matching(kind, constant, request["parameters"], label)
+    wanted = request.get("object")
+    owner = wanted["number"] if wanted else (facts["n"], facts["f"])
+    key = label, owner, repr(sorted(arguments.items()))
+    if key not in _objects:
+        _objects[key] = kind(**arguments)
+    if not (wanted and wanted["is_copy"]):
+        return _objects[key]
+    try:
+        return copy.deepcopy(_objects[key])
+    except Exception as error:
+        raise ProgramError(f"attackers try vectors on copies of {label}, but copy.deepcopy failed: {error}") from error
 
 
 def matching(
-    function: Callable[..., Any], facts: dict[str, Any], parameters: dict[str, Any], label: str, given: int = 0
+    function: Callable[..., Any], facts: dict[str, Any], parameters: dict[str, Any], label: str
 ) -> dict[str, Any]:
-    """The `facts` for which the function has a parameter. It must have one for each of the topology's `parameters`."""
+    """The keyword arguments: all `parameters` of the topology, and the `facts` that the function names."""
+    is_class = inspect.isclass(function)
     # Reading a signature takes longer than a call with small vectors.
-    if id(function) not in _signatures:
-        _signatures[id(function)] = list(inspect.signature(function).parameters.values())
-    known = _signatures[id(function)]
-    takes_all = any(parameter.kind == parameter.VAR_KEYWORD for parameter in known)
-    names = {parameter.name for parameter in known[given:]}
+    if (label, is_class) not in _signatures:
+        _signatures[label, is_class] = list(inspect.signature(function).parameters.values())
+    known = _signatures[label, is_class][0 if is_class else 1 :]
+    takes_all = any(each.kind == each.VAR_KEYWORD for each in known)
+    defaults = {each.name: each.default for each in known if each.kind not in (each.VAR_KEYWORD, each.VAR_POSITIONAL)}
     for name in parameters:
-        if name not in names and not takes_all:
-            raise ProgramError(f"{label} has no parameter '{name}'; it has {', '.join(sorted(names)) or 'none'}")
-    return {name: value for name, value in facts.items() if name in names or takes_all}
+        if name not in defaults and not takes_all:
+            raise ProgramError(f"{label} has no parameter '{name}'; it has {', '.join(sorted(defaults)) or 'none'}")
+    values = {**facts, **parameters}
+    for name, default in defaults.items():
+        if default is inspect.Parameter.empty and name not in values:
+            offer = f"a constructor can get {', '.join(facts)}, and __call__ the rest" if is_class else OFFER
+            raise ProgramError(f"{label} gets no value for '{name}': {offer}; for a number, append :{name}=1")
+    return {name: value for name, value in values.items() if name in defaults or takes_all}

@@ -46,11 +46,13 @@ class Poison:
             Only `byzsgd.train` gets "public-gap", which subtracts the margin loss of the run's public examples.
         source: The number of the attacked class; None if the attack has none.
         target: The number of the class that the attacker wants; None if the attack has none.
+        size: With "backdoor", by how much the trigger changes each input value, as a share of the inputs' range.
     """
 
     kind: Literal["label-flip", "backdoor", "relabel", "margin", "public-gap"]
     source: int | None = None
     target: int | None = None
+    size: float = 0.1
 
 
 @dataclass(frozen=True)

@@ -150,7 +150,7 @@ class ClippedSum:
         # Examples are computed one by one, so half of them get a backdoor, and all keep the program's loss.
         if poison and poison.kind == "backdoor" and (self.size > 1 or rows[0] % 2):
             share = 0.5 if self.size > 1 else 1
-            batch = with_backdoor(batch, poison.target or 0, self.loss.network.backdoor, share)
+            batch = with_backdoor(batch, poison, self.loss.network.backdoor, share)
         if self.size == 1:
             return self.loss.gradient(batch, state), 1
         filled = rows_of(batch, len(used), [index % len(used) for index in range(self.size)])
