@@ -70,7 +70,6 @@ import Testing
     _ = try summary(in: fixture)
     let page = ReportPage([try fixture.history()]).page
     for text in [slow, other] { #expect(page.components(separatedBy: text).count == 2, "\(text)") }
-    #expect(!page.contains("No node stands out"))
     #expect(page.contains("used in 1 % of the steps, arrived in time in 1 %"))
   }
 

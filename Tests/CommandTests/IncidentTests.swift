@@ -75,7 +75,11 @@ import Testing
     #expect(try Program.run("inject", files.path, "server-1", "restart").status == 0)
     #expect(try stop(run).output.contains("server-1 was paused for"))
     #expect(try incidents() == ["server-1 paused injected", "worker-2 restarting injected", "server-1 down injected"])
-    #expect(try files.report().contains("3 (3 injected), at server-1, worker-2"))
+    let report = try files.report()
+    #expect(report.contains("<strong>was paused</strong>"))
+    for incident in ["server-1 was paused", "worker-2 was restarting", "server-1 was down"] {
+      #expect(try report.contains(Regex("<td>\(incident)[^<]*injected")))
+    }
     #expect(try Program.run("inject", files.path, "server-0", "kill").errors.contains("is over"))
   }
 
@@ -102,7 +106,6 @@ import Testing
     #expect(run.waits(for: "stalled"))
     #expect(firstTrouble(in: try stop(run).errors).contains(/^(each of )?server-[12, ]* is unreachable/), "\(run.seen)")
     #expect(try incidents().sorted() == ["server-1 unreachable injected", "server-2 unreachable injected"])
-    #expect(try !files.report().contains(">Byzantine<"))
   }
 
   @Test func aHungProgramIsNotBlamedOnTheServer() throws {

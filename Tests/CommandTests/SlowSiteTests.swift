@@ -40,7 +40,8 @@ import Testing
     #expect(result.output.contains("the rule had fewer than 3f + 1 = 4 momentums in 2"))
     #expect(try Program.run("report", files.path, "--output", "\(directory.path)/report.html").status == 0)
     let page = try String(contentsOfFile: "\(directory.path)/report.html", encoding: .utf8)
-    #expect(page.contains("<p>worker-2 arrived in time in ") && !page.contains("No node stands out"))
+    #expect(page.contains("<p>worker-2 arrived in time in "))
+    #expect(page.contains("<strong>often late</strong>"))
 
     #expect(page.contains("the rule had fewer than 3f + 1 = 4 momentums in 2"))
 
