@@ -42,7 +42,7 @@ import Testing
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 35) }
+  @Test func allArePinned() { #expect(Self.names.count == 36) }
 
   @Test(arguments: [
     ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),

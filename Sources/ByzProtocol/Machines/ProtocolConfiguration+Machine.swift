@@ -28,17 +28,21 @@ extension ProtocolConfiguration {
       ? ServerMachine(id.index, self, model: initialModel(), inheriting: start.state)
       : resumed(checkpoints ?? [], start.state)
     var signing = signing
-    let result = signing.flatMap { FinalSignatures(of: id, self, $0).signedCheckpoint(among: checkpoints ?? []) }
+    let newest = checkpoints?.max { $0.step < $1.step }
+    var result = signing.flatMap { FinalSignatures(of: id, self, $0).signedCheckpoint(among: checkpoints ?? []) }
+    // Without signatures, nothing records in which generation a server has completed, unless there was only one.
+    if signing == nil, previous?.generations.entered == 0, previous?.hasCompleted == true {
+      result = newest?.step == training.steps ? newest : nil
+    }
     if var server = trainer as? ServerMachine, let model = result?.model {
-      server.signedResult = result
+      server.previousResult = result
       trainer = server
       signing?.signedFinalModel = model
     }
     var machine: any Machine = trainer
     // Fewer servers cannot agree on a generation.
     if quorums.hasServerMajority {
-      machine = GenerationMachine(
-        trainer, self, start: start, newest: checkpoints?.max { $0.step < $1.step }, makeMachine: resumed)
+      machine = GenerationMachine(trainer, self, start: start, newest: newest, makeMachine: resumed)
     }
     if let signing { machine = SigningMachine(machine, self, signing) }
     return machine

@@ -52,9 +52,9 @@ public struct ServerMachine: TrainingMachine {
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
   var recentCheckpoints: [Checkpoint] = []
   var resumption: Resumption
-  /// The final model that this server has signed before it was restarted. It may sign no other, so it resumes from
-  /// this.
-  var signedResult: Checkpoint?
+  /// The final model of this server's previous process. It resumes from this, since late nodes still need it, and it
+  /// may sign no other.
+  var previousResult: Checkpoint?
   var lingering: Lingering
   /// The last step in which this server has reported a stall.
   var stalledStep: Int?

@@ -6,7 +6,7 @@ extension ServerMachine {
   var isResuming: Bool { if case .resuming = phase { true } else { false } }
 
   mutating func startResuming() -> [Action] {
-    if let signedResult, let model = signedResult.model { return resume(from: signedResult, model) }
+    if let previousResult, let model = previousResult.model { return resume(from: previousResult, model) }
     inputs.wait = inputs.waitPolicy.wait(for: .model, step: 0)
     return retryResuming()
   }
