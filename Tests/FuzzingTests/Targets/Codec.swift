@@ -14,9 +14,10 @@ extension FuzzTarget {
   /// - bits 3 and 4: how the bytes are divided into frames
   /// - bit 5: whether the protocol is `paper` instead of `agreed`
   /// - bit 6: whether a quantized run has `int4` instead of `int8`
+  /// - bit 7: whether momentums have a weight
   static let codec = FuzzTarget(name: "codec", seeds: Run.frames) { input in
     guard let options = input.first else { return }
-    let codec = options & 32 != 0 ? Run.paper : options & 4 == 0 ? Run.single : options & 64 == 0 ? Run.int8 : Run.int4
+    let codec = Run.codecs[Int(options)]
     let memory = FrameMemory(input.dropFirst(), misalignedBy: Int(options & 3))
     let header = UnsafeRawBufferPointer(rebasing: memory.bytes.prefix(WireFormat.headerLength))
     let payload = UnsafeRawBufferPointer(rebasing: memory.bytes.dropFirst(WireFormat.headerLength))
@@ -86,10 +87,13 @@ private enum Run {
   static let steps = 100
   static let dimension = 6
   static let quorums = Quorums(servers: (5, 1), workers: (7, 2))
-  static let single = codec(.float32)
-  static let int8 = codec(.int8)
-  static let int4 = codec(.int4)
-  static let paper = codec(.float32, in: .paper)
+  /// By the first byte of an input.
+  static let codecs = (0...UInt8.max).map { options in
+    let kind: ProtocolKind = options & 32 == 0 ? .agreed : .paper
+    let precision: Precision = kind == .paper || options & 4 == 0 ? .float32 : options & 64 == 0 ? .int8 : .int4
+    let configuration = configuration(precision, in: kind, isWeighted: options & 128 != 0)
+    return Codec(node: .server(0), digest: Array(0xA0..<0xC0), configuration: configuration)
+  }
 
   /// All kinds of messages, in all precisions.
   static func frames() -> [[UInt8]] {
@@ -98,14 +102,16 @@ private enum Run {
     func blocks(bits: Int) -> [UInt8] {
       withExtendedLifetime(vector.quantized(as: Quantization(bits: bits, step: 3))) { Array($0.storedBytes) }
     }
-    let server = single.with(node: .server(1))
-    let worker = single.with(node: .worker(2))
+    let server = codecs[0].with(node: .server(1))
+    let worker = codecs[0].with(node: .worker(2))
     func frames(_ codec: Codec, _ message: Message) -> [[UInt8]] {
       let header = codec.header(of: message, number: 7)
       switch message {
       case .vector, .input, .increment:
         let variants: [(UInt8, [UInt8])] = [(8, payload), (12, blocks(bits: 8)), (76, blocks(bits: 4))]
-        return variants.map { [$0] + header + $1 }
+        let weight = Array(payload.suffix(4))
+        let weighted: [(UInt8, [UInt8])] = variants.map { ($0 | 128, $1 + weight) }
+        return (variants + weighted).map { [$0] + header + $1 }
       case .forwarded: return [[8] + header + payload]
       case .hash(_, _, let digest): return [[8] + header + digest.bytes]
       case .agreement(let message): return [[8] + header + message.bytes]
@@ -170,18 +176,17 @@ private enum Run {
     }
   }
 
-  private static func codec(_ precision: Precision, in kind: ProtocolKind = .agreed) -> Codec {
-    Codec(node: .server(0), digest: Array(0xA0..<0xC0), configuration: configuration(precision, in: kind))
-  }
-
-  private static func configuration(_ precision: Precision, in kind: ProtocolKind = .agreed) -> ProtocolConfiguration {
+  private static func configuration(
+    _ precision: Precision, in kind: ProtocolKind = .agreed, isWeighted: Bool = false
+  ) -> ProtocolConfiguration {
     var training = TrainingParameters(
       steps: steps, gatherEvery: 10, learningRate: LearningRate(initial: 1), momentum: nil)
     training.precision = precision
     var settings = ProtocolSettings(kind: kind)
     settings.memoryCheckEvery = 10
+    let rule: any AggregationRule = isWeighted ? FederatedAveraging() : MinimumDiameterAveraging()
     return ProtocolConfiguration(
-      quorums: quorums, training: training, settings: settings, rule: MinimumDiameterAveraging(), dimension: dimension)
+      quorums: quorums, training: training, settings: settings, rule: rule, dimension: dimension)
   }
 }
 
