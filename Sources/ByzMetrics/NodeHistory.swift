@@ -47,8 +47,8 @@ package struct NodeHistory: Sendable {
   /// The step from which the node is a member. If its first process belongs to a resumed run, that is its first step,
   /// and `Int.max` until then.
   package private(set) var joinedAt = 0
-  /// Whether it has taken part in a resumed run.
-  package private(set) var hasContinued = false
+  /// Its first step after the run was last resumed, and `Int.max` until then; 0 in a run that was never resumed.
+  package private(set) var continuedAt = 0
   /// The counts of all steps, in groups. A sample of the steps would give wrong shares for anything periodic.
   package private(set) var tallies: Downsampled<Tally>
 
@@ -132,7 +132,7 @@ package struct NodeHistory: Sendable {
     case .continued:
       if !hasStarted { joinedAt = .max }
       hasStarted = true
-      hasContinued = true
+      continuedAt = .max
       generations = [:]
     case .entered(let generation, let step, let claimants) where Bounds.isCount(generation) && metrics.steps ~= step:
       generations[generation] = Entry(step: step, claimants: Set(claimants.filter(quorums.contains)))
@@ -186,6 +186,7 @@ package struct NodeHistory: Sendable {
 
   private mutating func count(_ event: MetricsEvent, at step: Int) {
     if joinedAt == .max { joinedAt = step }
+    if continuedAt == .max { continuedAt = step }
     var tally = noSteps
     tally.count(event)
     if tally.steps > 0 { tallies.add(tally, at: step) }

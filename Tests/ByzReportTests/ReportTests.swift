@@ -85,8 +85,13 @@ import Testing
     #expect(history.nodeFindings(workers: []).map(\.node) == [.server(4), .worker(6)])
   }
 
-  @Test func noNodeHidesByClaimingThatItJoinedLate() throws {
+  @Test(arguments: [false, true]) func noNodeHidesByClaimingThatItJoinedLate(isResumed: Bool) throws {
     let fixture = try TemporaryRunDirectory.withAttackers()
+    for node in fixture.topology.quorums.nodeIDs where isResumed {
+      let steps = try String(contentsOfFile: fixture.directory.metrics(of: node), encoding: .utf8)
+      try fixture.write(text: "{\"continued\":100}\n" + steps, of: node)
+    }
+    try #require(fixture.history().nodes[.worker(0)]?.continuedAt == (isResumed ? 1 : 0))
     for liar in [NodeID.server(4), .worker(6)] {
       try fixture.write(text: "", of: liar)
       try fixture.write([.continued(at: 100)], of: liar)

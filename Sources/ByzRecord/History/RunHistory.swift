@@ -110,11 +110,11 @@ public struct RunHistory: Sendable {
     return Set(counts.filter { 2 * $0.value > names.count }.keys)
   }
 
-  /// The step from which observations of `node` count. Members change only when a run is resumed, so in any other run a
-  /// node cannot hide by claiming that it has joined late.
+  /// The step from which observations of `node` count. Members change only when a run is resumed, so a node cannot hide
+  /// by claiming that it has joined later than most nodes have resumed.
   func joiningStep(of node: NodeID) -> Int {
     guard let claim = nodes[node]?.joinedAt, claim > 0 else { return 0 }
-    return 2 * nodes.values.count(where: \.hasContinued) > nodes.count ? claim : 0
+    return min(claim, nodes.values.map(\.continuedAt).sorted()[(nodes.count - 1) / 2])
   }
 
   package var hasCurves: Bool { step > 0 || honestServers.contains { !$0.history.evaluations.values.isEmpty } }

@@ -94,8 +94,8 @@ public final class LivePage: Sendable {
   private static func update(_ state: inout State) {
     if let updated = state.updated, updated.duration(to: .now) < refresh { return }
     state.run.update()
-    state.updated = .now
     let fragments = ReportPage([state.run]).fragments
+    state.updated = .now
     if fragments != state.fragments {
       state.fragments = fragments
       state.version += 1

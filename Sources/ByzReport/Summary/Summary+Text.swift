@@ -74,7 +74,8 @@ extension RunSummary {
       let honestShare = 1 - fault.forgedShare(of: steps)
       return (worker.selected ?? 0) > honestShare ? id : nil
     }
-    if attackers.isEmpty { return nil }
+    // A rule in Python does not say which workers it has used.
+    if attackers.isEmpty || topology.protocolConfiguration.hasCustomRule { return nil }
     let names = "the attacker\(attackers.count == 1 ? "" : "s") \(nodeRanges(attackers))"
     guard topology.tolerance(of: topology.faults.keys).mayLie else {
       return "the rule accepted \(names); in this run, nothing is proven to limit the harm"
