@@ -254,7 +254,7 @@ def draw_all() -> None:
     draw_scaling("parameters", fixed="workers")
     draw_nodes()
     draw_protocol()
-    photograph(Path("runs/first.html").read_text(), "report", height=935)
+    photograph(Path("runs/first.html").read_text(), "report", height=600)
     only_timeline = "<style>section:not(#incidents){display:none}</style>"
     photograph(Path("runs/live.html").read_text() + only_timeline, "timeline", height=480)
 
