@@ -499,7 +499,7 @@ def test_a_site_with_a_limit_sends_hosts_no_data(site):
         + "security: none\nservers: {nodes: [{id: server-0, address: 'tcp://partner:7000'}]}\n"
         + "workers: {nodes: [{id: worker-0, host: own}]}\n"
     )
-    launch = "launch hosts.yaml --over ssh --dry-run"
+    launch = "launch hosts.yaml --over ssh --no-sandbox --dry-run"
     assert "patients.csv" not in site(launch)
     Path("code").mkdir()
     for name in "program.py", "patients.csv":
