@@ -35,6 +35,15 @@ import Testing
     )
   }
 
+  @Test func anOutageStaysOneIfTheLauncherIsKilledWhileTheHostsReturn() {
+    var log = OutageLog(in: directory, now: 0)
+    log.begin(of: "a", at: 10)
+    log.begin(of: "b", at: 11)
+    _ = log.end(of: "b", hasRestarted: false, now: 100)
+    log.save(now: 101)
+    #expect(OutageLog(in: directory, now: 120).outages(now: 200).map(\.hosts) == [["a", "b"], []])
+  }
+
   @Test func aHostThatFailsAllTheTimeDoesNotFillTheLog() {
     var log = OutageLog(in: directory, now: 0)
     for time in 0..<1_100 {

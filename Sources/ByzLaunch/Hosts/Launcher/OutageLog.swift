@@ -11,7 +11,7 @@ struct OutageLog {
   }
 
   private let path: String
-  private var ended: [Outage]
+  private var ended: [Outage] = []
   /// When each unreachable host was last seen.
   private var open: [String: Double] = [:]
   private var savedAt = -Double.infinity
@@ -25,8 +25,10 @@ struct OutageLog {
     let previous = directory.read(path, atMost: RunDirectory.maxBytes).flatMap {
       try? JSON.value(Contents.self, in: $0)
     }
-    ended = previous?.outages ?? []
-    for index in ended.indices { ended[index].hasEnded = true }
+    for var outage in previous?.outages ?? [] {
+      outage.hasEnded = true
+      Self.add(outage, to: &ended)
+    }
     if let last = previous?.watchedAt, last < now {
       ended.append(Outage(hosts: [], beganAt: last, seconds: now - last))
     }
