@@ -6,6 +6,7 @@ import re
 import runpy
 import shlex
 import subprocess
+from importlib.util import find_spec
 
 import flwr
 import numpy as np
@@ -185,7 +186,9 @@ def test_a_client_keeps_its_seeds_but_hides_the_noise_of_its_mod(project):
 
 
 def test_scripts_share_no_library_and_load_no_other(project):
-    (project.path / "app/tensorflow.py").write_text("raise SystemExit('TensorFlow was loaded')")
+    # Older versions of Flower always load TensorFlow, for this module.
+    if not find_spec("flwr.server.utils.tensorboard"):
+        (project.path / "app/tensorflow.py").write_text("raise SystemExit('TensorFlow was loaded')")
     project.edit("parts/task.py", "TRUTH =", "assert not hasattr(os, 'is_taken')\nos.is_taken = True\nTRUTH =")
     project.write(model=PAIR)
     assert "the app's number of rounds is 3" in project.byzsgd("describe", "run.yaml")

@@ -65,7 +65,7 @@ def classifier(*layers, data=None, loss=nn.functional.cross_entropy, **options):
     return program
 
 
-@pytest.mark.parametrize(("rate", "noise"), itertools.product((0.001, 0.03, 0.3, 1), (0.8, 2, 8)))
+@pytest.mark.parametrize(("rate", "noise"), list(itertools.product((0.001, 0.03, 0.3, 1), (0.8, 2, 8))))
 def test_epsilon_is_that_of_another_accountant(rate, noise):
     import dp_accounting
 
