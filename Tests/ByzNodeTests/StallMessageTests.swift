@@ -42,13 +42,26 @@ import Testing
     #expect(message(after: .seconds(310)).contains("check the network"))
   }
 
+  @Test func aServerSaysThatItNeedsWorkersOnlyIfTooManyAreSilent() {
+    func message(_ silent: [NodeID]) -> String {
+      topology.stallMessage(
+        of: .server(0), at: 0, for: .seconds(10),
+        silent: silent.map { LinkReport.SilentPeer(peer: $0, condition: LinkCondition(.connected)) })
+    }
+    #expect(message([.server(1), .worker(1), .worker(2)]).contains("s: hears from enough workers, and may be waiting"))
+    #expect(message([.worker(0), .worker(1), .worker(2)]).contains("s: needs 5 of 7 workers; silent: worker-0"))
+  }
+
   @Test func aStalledNodeNamesSilentPeersOrItsOwnNetwork() {
     func message(_ silent: [Int]) -> String {
       topology.stallMessage(
         of: .worker(0), at: 7, for: .seconds(30),
         silent: silent.map { LinkReport.SilentPeer(peer: .server($0), condition: LinkCondition(.otherTerms)) })
     }
-    #expect(message([]) == "stalled at step 7 for 30 s: needs 4 of 5 servers; no peer is silent")
+    #expect(
+      message([])
+        == "stalled at step 7 for 30 s: hears from enough servers, and may be waiting for slower nodes; no peer is "
+        + "silent")
     #expect(
       message([2, 3])
         == "stalled at step 7 for 30 s: needs 4 of 5 servers; silent: server-2 has other terms; server-3 has "
