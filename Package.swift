@@ -6,12 +6,13 @@ let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: 
 
 /// The modules that read what comes from outside.
 let fuzzed: [Target.Dependency] = [
-  "ByzAggregation", "ByzFields", "ByzKeys", "ByzLaunch", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython",
-  "ByzRecord", "ByzReport", "ByzSystem", "ByzTopology", "ByzTransport", "ByzWorkload", "CZlib",
+  "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzLaunch", "ByzMetrics", "ByzNumerics", "ByzProtocol",
+  "ByzPythonBridge",
+  "ByzRunStore", "ByzReport", "ByzSystem", "ByzTopology", "ByzTransport", "ByzModels", "CZlib",
 ]
 
-/// How ByzLibrary is linked.
-let linking = "\(Context.packageDirectory)/Sources/ByzLibrary/Linking"
+/// How ByzCAPI is linked.
+let linking = "\(Context.packageDirectory)/Sources/Tools/ByzCAPI/Linking"
 
 let package = Package(
   name: "byzsgd",
@@ -19,7 +20,7 @@ let package = Package(
     .executable(name: "byzsgd", targets: ["byzsgd"]),
     .library(name: "ByzAggregation", targets: ["ByzAggregation", "ByzNumerics", "ByzText"]),
     // libbyzsgd-rules.so, which the Python package calls.
-    .library(name: "byzsgd-rules", type: .dynamic, targets: ["ByzLibrary"]),
+    .library(name: "byzsgd-rules", type: .dynamic, targets: ["ByzCAPI"]),
   ],
   dependencies: [
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
@@ -30,208 +31,253 @@ let package = Package(
   ],
   // Each module uses only those above it. Documentation/internals/code.md says what they are for.
   targets: [
-    .systemLibrary(name: "CZeroMQ", providers: [.apt(["libzmq3-dev"])]),
-    .systemLibrary(name: "CSodium", providers: [.apt(["libsodium-dev"])]),
-    .systemLibrary(name: "CCrypto", providers: [.apt(["libssl-dev"])]),
-    .systemLibrary(name: "CZlib", providers: [.apt(["zlib1g-dev"])]),
-    .systemLibrary(name: "CDNNL", providers: [.apt(["libdnnl-dev"])]),
-    .target(name: "CKernels"),
-    .target(name: "CProcess", dependencies: ["CSodium"]),
+    .systemLibrary(
+      name: "CZeroMQ", path: "Sources/Support/SystemLibraries/CZeroMQ", providers: [.apt(["libzmq3-dev"])]),
+    .systemLibrary(
+      name: "CSodium", path: "Sources/Support/SystemLibraries/CSodium", providers: [.apt(["libsodium-dev"])]),
+    .systemLibrary(name: "CCrypto", path: "Sources/Support/SystemLibraries/CCrypto", providers: [.apt(["libssl-dev"])]),
+    .systemLibrary(name: "CZlib", path: "Sources/Support/SystemLibraries/CZlib", providers: [.apt(["zlib1g-dev"])]),
+    .systemLibrary(name: "CDNNL", path: "Sources/Support/SystemLibraries/CDNNL", providers: [.apt(["libdnnl-dev"])]),
+    .target(name: "CKernels", path: "Sources/Core/CKernels"),
+    .target(name: "CProcess", dependencies: ["CSodium"], path: "Sources/Support/CProcess"),
 
-    .target(name: "ByzText"),
+    .target(name: "ByzText", path: "Sources/Support/ByzText"),
     // The square root of a Double is libm's where nothing else has linked it.
-    .target(name: "ByzNumerics", dependencies: ["CKernels"], linkerSettings: [.linkedLibrary("m")]),
-    .target(name: "ByzAggregation", dependencies: ["ByzNumerics", "ByzText", "CKernels"]),
-    .target(name: "ByzFields", dependencies: ["ByzAggregation", "ByzText"]),
+    .target(
+      name: "ByzNumerics", dependencies: ["CKernels"], path: "Sources/Core/ByzNumerics",
+      linkerSettings: [.linkedLibrary("m")]),
+    .target(
+      name: "ByzAggregation", dependencies: ["ByzNumerics", "ByzText", "CKernels"], path: "Sources/Core/ByzAggregation"),
+    .target(name: "ByzSchema", dependencies: ["ByzAggregation", "ByzText"], path: "Sources/Core/ByzSchema"),
     .target(
       name: "ByzProtocol",
-      dependencies: ["ByzAggregation", "ByzFields", "ByzNumerics", "ByzText", "CCrypto", "CKernels"]),
+      dependencies: ["ByzAggregation", "ByzSchema", "ByzNumerics", "ByzText", "CCrypto", "CKernels"],
+      path: "Sources/Core/ByzProtocol"),
     .target(
-      name: "ByzAdversary", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzText", "CKernels"]),
+      name: "ByzAdversary", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzText", "CKernels"],
+      path: "Sources/Core/ByzAdversary"),
     .target(
-      name: "ByzLibrary",
-      dependencies: ["ByzAdversary", "ByzAggregation", "ByzFields", "ByzNumerics", "ByzProtocol", "ByzText"],
+      name: "ByzCAPI",
+      dependencies: ["ByzAdversary", "ByzAggregation", "ByzSchema", "ByzNumerics", "ByzProtocol", "ByzText"],
+      path: "Sources/Tools/ByzCAPI",
       exclude: ["Linking"],
       // The library has to work in any Python, so it contains all but the C and C++ libraries.
       linkerSettings: [
         .unsafeFlags(["-static-stdlib", "-L", linking, "-Xlinker", "--version-script=\(linking)/exports.map"])
       ]),
-    .target(name: "ByzPOSIX", dependencies: [.product(name: "SystemPackage", package: "swift-system")]),
-    .target(name: "ByzSystem", dependencies: ["ByzPOSIX", "ByzText", "CProcess", logging]),
-    .target(name: "ByzWeb", dependencies: ["ByzPOSIX", "ByzSystem"]),
     .target(
-      name: "ByzWorkload",
+      name: "ByzPOSIX", dependencies: [.product(name: "SystemPackage", package: "swift-system")],
+      path: "Sources/Support/ByzPOSIX"),
+    .target(
+      name: "ByzSystem", dependencies: ["ByzPOSIX", "ByzText", "CProcess", logging], path: "Sources/Support/ByzSystem"),
+    .target(name: "ByzWeb", dependencies: ["ByzPOSIX", "ByzSystem"], path: "Sources/Support/ByzWeb"),
+    .target(
+      name: "ByzModels",
       dependencies: [
-        "ByzFields", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzText", "CDNNL",
+        "ByzSchema", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzText", "CDNNL",
         "CKernels", "CZlib",
-      ]),
+      ], path: "Sources/Training/ByzModels"),
     .target(
-      name: "ByzPython",
+      name: "ByzPythonBridge",
       dependencies: [
-        "ByzAggregation", "ByzFields", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzText", "ByzWorkload",
+        "ByzAggregation", "ByzSchema", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzText", "ByzModels",
         "CProcess",
-      ], resources: [.copy("../Python")]),
-    .target(name: "ByzKeys", dependencies: ["ByzPOSIX", "ByzProtocol", "ByzText", "CSodium"]),
+      ], path: "Sources/Training/ByzPythonBridge", resources: [.copy("../../Python")]),
+    .target(
+      name: "ByzCrypto", dependencies: ["ByzPOSIX", "ByzProtocol", "ByzText", "CSodium"],
+      path: "Sources/Runtime/ByzCrypto"),
     .target(
       name: "ByzTopology",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzPython",
-        "ByzSystem", "ByzText", "ByzWorkload", "CSodium", "Yams",
-      ]),
+        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzNumerics", "ByzPOSIX", "ByzProtocol",
+        "ByzPythonBridge",
+        "ByzSystem", "ByzText", "ByzModels", "CSodium", "Yams",
+      ], path: "Sources/Runtime/ByzTopology"),
     .target(
-      name: "ByzTransport", dependencies: ["ByzKeys", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "CProcess", "CZeroMQ"]),
+      name: "ByzTransport",
+      dependencies: ["ByzCrypto", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "CProcess", "CZeroMQ"],
+      path: "Sources/Runtime/ByzTransport"),
     .target(
       name: "ByzMetrics",
       dependencies: [
-        "ByzAggregation", "ByzFields", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzWorkload", logging,
-      ]),
+        "ByzAggregation", "ByzSchema", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzModels", logging,
+      ], path: "Sources/Runtime/ByzMetrics"),
     .target(
-      name: "ByzRecord",
+      name: "ByzRunStore",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzPOSIX",
-        "ByzProtocol", "ByzPython", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWorkload", "CZlib",
+        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzMetrics", "ByzNumerics", "ByzPOSIX",
+        "ByzProtocol", "ByzPythonBridge", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels", "CZlib",
         logging,
-      ], resources: [.embedInCode("../Python/byzsgd/VERSION")]),
+      ], path: "Sources/Runtime/ByzRunStore", resources: [.embedInCode("../../Python/byzsgd/VERSION")]),
     .target(
       name: "ByzReport",
       dependencies: [
-        "ByzAggregation", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload",
-      ]),
+        "ByzAggregation", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPythonBridge", "ByzRunStore", "ByzSystem",
+        "ByzText",
+        "ByzTopology", "ByzTransport", "ByzWeb", "ByzModels",
+      ], path: "Sources/Tools/ByzReport"),
     .target(
       name: "ByzNode",
       dependencies: [
-        "ByzAdversary", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzPython", "ByzRecord",
-        "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload", logging,
-      ]),
+        "ByzAdversary", "ByzCrypto", "ByzMetrics", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzPythonBridge",
+        "ByzRunStore",
+        "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzModels", logging,
+      ], path: "Sources/Runtime/ByzNode"),
     .target(
       name: "ByzLaunch",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzPOSIX", "ByzProtocol", "ByzPython",
-        "ByzRecord", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload",
+        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzPOSIX", "ByzProtocol", "ByzPythonBridge",
+        "ByzRunStore", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzModels",
         "CProcess", "Yams",
-      ]),
+      ], path: "Sources/Tools/ByzLaunch"),
     .target(
       name: "ByzSimulation",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzPython",
-        "ByzRecord", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWorkload",
+        "ByzAdversary", "ByzAggregation", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzPythonBridge",
+        "ByzRunStore", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels",
         .product(name: "HeapModule", package: "swift-collections"),
-      ]),
+      ], path: "Sources/Runtime/ByzSimulation"),
     .target(
       name: "ByzSwarm",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord",
-        "ByzSimulation", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload",
-      ]),
+        "ByzAdversary", "ByzAggregation", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRunStore",
+        "ByzSimulation", "ByzSystem", "ByzText", "ByzTopology", "ByzModels",
+      ], path: "Tests/Benchmarks/ByzSwarm"),
     .target(
       name: "ByzSweep",
       dependencies: [
-        "ByzAdversary", "ByzFields", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzReport",
-        "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload",
-      ]),
+        "ByzAdversary", "ByzSchema", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPythonBridge", "ByzRunStore",
+        "ByzReport",
+        "ByzSystem", "ByzText", "ByzTopology", "ByzModels",
+      ], path: "Sources/Tools/ByzSweep"),
     .target(
-      name: "ByzCommandLine",
+      name: "ByzCommands",
       dependencies: [
-        "ByzFields", "ByzKeys", "ByzLaunch", "ByzProtocol", "ByzPython", "ByzRecord", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzWorkload", argumentParser,
-      ]),
+        "ByzSchema", "ByzCrypto", "ByzLaunch", "ByzProtocol", "ByzPythonBridge", "ByzRunStore", "ByzSystem", "ByzText",
+        "ByzTopology", "ByzModels", argumentParser,
+      ], path: "Sources/Tools/ByzCommands"),
     .executableTarget(
       name: "byzsgd",
       dependencies: [
-        "ByzAdversary", "ByzCommandLine", "ByzFields", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzPOSIX",
-        "ByzProtocol", "ByzPython", "ByzRecord", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload", argumentParser, logging,
+        "ByzAdversary", "ByzCommands", "ByzSchema", "ByzCrypto", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzPOSIX",
+        "ByzProtocol", "ByzPythonBridge", "ByzRunStore", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem",
+        "ByzText",
+        "ByzTopology", "ByzTransport", "ByzWeb", "ByzModels", argumentParser, logging,
       ]),
     .executableTarget(
       name: "byzsgd-bench",
       dependencies: [
-        "ByzAggregation", "ByzCommandLine", "ByzKeys", "ByzLaunch", "ByzNumerics", "ByzPOSIX", "ByzProtocol",
-        "ByzPython", "ByzRecord", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "CZeroMQ",
+        "ByzAggregation", "ByzCommands", "ByzCrypto", "ByzLaunch", "ByzNumerics", "ByzPOSIX", "ByzProtocol",
+        "ByzPythonBridge", "ByzRunStore", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "CZeroMQ",
         argumentParser,
-      ]),
+      ], path: "Tests/Benchmarks/byzsgd-bench"),
 
-    .testTarget(name: "TestSupport"),
-    .testTarget(name: "ByzTextTests", dependencies: ["ByzText"]),
-    .testTarget(name: "ByzNumericsTests", dependencies: ["ByzNumerics", "TestSupport"]),
-    .testTarget(name: "ByzAggregationTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzText", "CKernels"]),
+    .testTarget(name: "TestSupport", path: "Tests/Support/TestSupport"),
+    .testTarget(name: "ByzTextTests", dependencies: ["ByzText"], path: "Tests/Support/ByzTextTests"),
     .testTarget(
-      name: "ByzProtocolTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol"], exclude: ["Transcripts"]
+      name: "ByzNumericsTests", dependencies: ["ByzNumerics", "TestSupport"], path: "Tests/Core/ByzNumericsTests"),
+    .testTarget(
+      name: "ByzAggregationTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzText", "CKernels"],
+      path: "Tests/Core/ByzAggregationTests"),
+    .testTarget(
+      name: "ByzProtocolTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol"],
+      path: "Tests/Core/ByzProtocolTests", exclude: ["Transcripts"]
     ),
     .testTarget(
       name: "ByzAdversaryTests",
-      dependencies: ["ByzAdversary", "ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzText"]),
-    .testTarget(name: "ByzSystemTests", dependencies: ["ByzSystem", "TestSupport"]),
-    .testTarget(name: "ByzWebTests", dependencies: ["ByzSystem", "ByzWeb"]),
+      dependencies: ["ByzAdversary", "ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzText"],
+      path: "Tests/Core/ByzAdversaryTests"),
     .testTarget(
-      name: "ByzWorkloadTests",
-      dependencies: ["ByzAggregation", "ByzNumerics", "ByzText", "ByzWorkload", "CZlib", "TestSupport"]),
+      name: "ByzSystemTests", dependencies: ["ByzSystem", "TestSupport"], path: "Tests/Support/ByzSystemTests"),
+    .testTarget(name: "ByzWebTests", dependencies: ["ByzSystem", "ByzWeb"], path: "Tests/Support/ByzWebTests"),
     .testTarget(
-      name: "ByzPythonTests",
-      dependencies: ["ByzAggregation", "ByzNumerics", "ByzPython", "ByzText", "ByzWorkload", "TestSupport"]),
-    .testTarget(name: "ByzKeysTests", dependencies: ["ByzKeys", "ByzNumerics", "CZeroMQ", "TestSupport"]),
+      name: "ByzModelsTests",
+      dependencies: ["ByzAggregation", "ByzNumerics", "ByzText", "ByzModels", "CZlib", "TestSupport"],
+      path: "Tests/Training/ByzModelsTests"),
+    .testTarget(
+      name: "ByzPythonBridgeTests",
+      dependencies: ["ByzAggregation", "ByzNumerics", "ByzPythonBridge", "ByzText", "ByzModels", "TestSupport"],
+      path: "Tests/Training/ByzPythonBridgeTests"),
+    .testTarget(
+      name: "ByzCryptoTests", dependencies: ["ByzCrypto", "ByzNumerics", "CZeroMQ", "TestSupport"],
+      path: "Tests/Runtime/ByzCryptoTests"),
     .testTarget(
       name: "ByzTopologyTests",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzPython",
-        "ByzReport", "ByzText", "ByzTopology", "ByzWorkload", "TestSupport",
-      ]),
+        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzNode", "ByzNumerics", "ByzProtocol",
+        "ByzPythonBridge",
+        "ByzReport", "ByzText", "ByzTopology", "ByzModels", "TestSupport",
+      ], path: "Tests/Runtime/ByzTopologyTests"),
     .testTarget(
       name: "ByzTransportTests",
       dependencies: [
-        "ByzAggregation", "ByzKeys", "ByzNumerics", "ByzProtocol", "ByzTransport", "CZeroMQ", "TestSupport",
-      ]),
+        "ByzAggregation", "ByzCrypto", "ByzNumerics", "ByzProtocol", "ByzTransport", "CZeroMQ", "TestSupport",
+      ], path: "Tests/Runtime/ByzTransportTests"),
     .testTarget(
       name: "ByzMetricsTests",
-      dependencies: ["ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzWorkload", "TestSupport"]),
+      dependencies: ["ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzModels", "TestSupport"],
+      path: "Tests/Runtime/ByzMetricsTests"),
     .testTarget(
-      name: "ByzRecordTests",
+      name: "ByzRunStoreTests",
       dependencies: [
-        "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzReport", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzTransport", "ByzWorkload", "TestSupport",
-      ]),
+        "ByzCrypto", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzReport", "ByzSystem", "ByzText",
+        "ByzTopology", "ByzTransport", "ByzModels", "TestSupport",
+      ], path: "Tests/Runtime/ByzRunStoreTests"),
     .testTarget(
       name: "ByzReportTests",
       dependencies: [
-        "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzReport", "ByzSystem", "ByzText", "ByzTopology",
-        "ByzWeb", "ByzWorkload", "TestSupport",
-      ]),
+        "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzReport", "ByzSystem", "ByzText", "ByzTopology",
+        "ByzWeb", "ByzModels", "TestSupport",
+      ], path: "Tests/Tools/ByzReportTests"),
     .testTarget(
       name: "ByzNodeTests",
       dependencies: [
-        "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzTopology", "ByzTransport", "ByzWeb",
+        "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzSystem", "ByzTopology", "ByzTransport", "ByzWeb",
         "TestSupport", logging,
-      ]),
+      ], path: "Tests/Runtime/ByzNodeTests"),
     .testTarget(
       name: "ByzLaunchTests",
       dependencies: [
-        "ByzFields", "ByzKeys", "ByzLaunch", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzTopology",
+        "ByzSchema", "ByzCrypto", "ByzLaunch", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzSystem", "ByzTopology",
         "ByzTransport", "TestSupport",
-      ]),
+      ], path: "Tests/Tools/ByzLaunchTests"),
     .testTarget(
       name: "ByzSimulationTests",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord",
-        "ByzSimulation", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload", "TestSupport",
-      ]),
+        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRunStore",
+        "ByzSimulation", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "ByzModels", "TestSupport",
+      ], path: "Tests/Runtime/ByzSimulationTests"),
     .testTarget(
       name: "ByzSweepTests",
-      dependencies: ["ByzFields", "ByzRecord", "ByzReport", "ByzSweep", "ByzText", "ByzTopology", "TestSupport"]),
-    .testTarget(name: "ByzWireTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzTransport"]),
-    .testTarget(name: "FuzzingTests", dependencies: fuzzed + ["TestSupport"], exclude: ["Fuzzer", "Corpus"]),
+      dependencies: ["ByzSchema", "ByzRunStore", "ByzReport", "ByzSweep", "ByzText", "ByzTopology", "TestSupport"],
+      path: "Tests/Tools/ByzSweepTests"),
     .testTarget(
-      name: "CommandSupport", dependencies: ["ByzKeys", "ByzProtocol", "ByzRecord", "TestSupport", "byzsgd"]),
-    .testTarget(name: "SmokeTests", dependencies: ["ByzRecord", "CommandSupport", "TestSupport"]),
+      name: "ByzWireTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzTransport"],
+      path: "Tests/Runtime/ByzWireTests"),
+    .testTarget(
+      name: "FuzzingTests", dependencies: fuzzed + ["TestSupport"], path: "Tests/Integration/FuzzingTests",
+      exclude: ["Fuzzer", "Corpus"]),
+    .testTarget(
+      name: "CommandSupport", dependencies: ["ByzCrypto", "ByzProtocol", "ByzRunStore", "TestSupport", "byzsgd"],
+      path: "Tests/Integration/CommandSupport"),
+    .testTarget(
+      name: "SmokeTests", dependencies: ["ByzRunStore", "CommandSupport", "TestSupport"],
+      path: "Tests/Integration/SmokeTests"),
 
-    .testTarget(name: "SimulatorTierTests", dependencies: ["ByzSimulationTests", "byzsgd-bench"], exclude: ["Pinned"]),
-    .testTarget(name: "ViewerTests", dependencies: ["ByzRecord", "CommandSupport", "TestSupport"]),
+    .testTarget(
+      name: "SimulatorTierTests", dependencies: ["ByzSimulationTests", "byzsgd-bench"],
+      path: "Tests/Integration/SimulatorTierTests", exclude: ["Pinned"]),
+    .testTarget(
+      name: "ViewerTests", dependencies: ["ByzRunStore", "CommandSupport", "TestSupport"],
+      path: "Tests/Integration/ViewerTests"),
     .testTarget(
       name: "CommandTests",
       dependencies: [
-        "ByzAggregation", "ByzKeys", "ByzLaunch", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzPython",
-        "ByzRecord", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWorkload", "CSodium", "CZeroMQ",
+        "ByzAggregation", "ByzCrypto", "ByzLaunch", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol",
+        "ByzPythonBridge",
+        "ByzRunStore", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels", "CSodium", "CZeroMQ",
         "TestSupport", "CommandSupport", "byzsgd-bench",
-      ]),
+      ], path: "Tests/Integration/CommandTests"),
   ],
   swiftLanguageModes: [.v6],
   cxxLanguageStandard: .cxx17
@@ -264,14 +310,16 @@ if Context.environment["BYZSGD_FUZZ"] == "1" {
   package.targets.removeAll { $0.type == .test }
   package.targets.append(
     .executableTarget(
-      name: "fuzz", dependencies: fuzzed, path: "Tests/FuzzingTests", exclude: ["CorpusTests.swift", "Corpus"]))
+      name: "fuzz", dependencies: fuzzed, path: "Tests/Integration/FuzzingTests",
+      exclude: ["CorpusTests.swift", "Corpus"]))
 }
 
 /// These read topologies, keep records, call the system, and talk to Python and to people, which is fast enough without
 /// optimization. Optimizing them would take longer than building all the rest.
 let unoptimized = [
-  "ByzFields", "ByzSystem", "ByzWeb", "ByzPython", "ByzKeys", "ByzTopology", "ByzRecord", "ByzReport", "ByzLaunch",
-  "ByzSwarm", "ByzSweep", "ByzCommandLine", "byzsgd",
+  "ByzSchema", "ByzSystem", "ByzWeb", "ByzPythonBridge", "ByzCrypto", "ByzTopology", "ByzRunStore", "ByzReport",
+  "ByzLaunch",
+  "ByzSwarm", "ByzSweep", "ByzCommands", "byzsgd",
 ]
 
 /// SwiftPM passes `-g` after a target's flags, and the compiler's frontend gets its own flags later still. A debug

@@ -53,7 +53,7 @@ def draw_quorums() -> None:
 
 
 def widened_median(values: Sequence[float], f: int = 1) -> float:
-    """As in Sources/ByzAggregation/WidenedMedian.swift, for more than 2f values."""
+    """As in Sources/Core/ByzAggregation/WidenedMedian.swift, for more than 2f values."""
     dropped = max(f, (len(values) - 1) // 2 - f)
     return statistics.mean(sorted(values)[dropped : len(values) - dropped])
 

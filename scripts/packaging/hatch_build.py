@@ -14,7 +14,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 BINARIES = "byzsgd", "libbyzsgd-rules.so"
 # Nodes run the copy of the Python package in this directory, also on hosts where the package is not installed.
-RESOURCES = "byzsgd_ByzPython.resources"
+RESOURCES = "byzsgd_ByzPythonBridge.resources"
 
 
 class SwiftBuildHook(BuildHookInterface):

@@ -1,13 +1,13 @@
-import ByzCommandLine
-import ByzFields
-import ByzKeys
+import ByzCommands
+import ByzSchema
+import ByzCrypto
 import ByzLaunch
 import ByzProtocol
-import ByzRecord
+import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
+import ByzModels
 import Foundation
 
 extension RunLaunch {

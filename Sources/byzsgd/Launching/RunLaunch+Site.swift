@@ -1,9 +1,9 @@
-import ByzCommandLine
-import ByzKeys
+import ByzCommands
+import ByzCrypto
 import ByzLaunch
 import ByzNode
 import ByzProtocol
-import ByzRecord
+import ByzRunStore
 import ByzSystem
 import ByzTopology
 import Foundation

@@ -1,9 +1,9 @@
-import ByzCommandLine
-import ByzFields
-import ByzKeys
+import ByzCommands
+import ByzSchema
+import ByzCrypto
 import ByzLaunch
 import ByzPOSIX
-import ByzRecord
+import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology

@@ -1,15 +1,15 @@
-import ByzCommandLine
-import ByzFields
-import ByzKeys
+import ByzCommands
+import ByzSchema
+import ByzCrypto
 import ByzLaunch
 import ByzProtocol
-import ByzPython
-import ByzRecord
+import ByzPythonBridge
+import ByzRunStore
 import ByzReport
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
+import ByzModels
 import Foundation
 
 /// Launches the nodes of a run, for the first time or to resume it.

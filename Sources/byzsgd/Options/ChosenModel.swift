@@ -1,8 +1,8 @@
-import ByzCommandLine
+import ByzCommands
 import ByzNumerics
 import ByzProtocol
-import ByzPython
-import ByzRecord
+import ByzPythonBridge
+import ByzRunStore
 import ByzTopology
 
 /// The model that a `ModelChoice` has found, with its run.

@@ -1,9 +1,9 @@
 import ArgumentParser
-import ByzCommandLine
-import ByzKeys
+import ByzCommands
+import ByzCrypto
 import ByzLaunch
 import ByzProtocol
-import ByzRecord
+import ByzRunStore
 import ByzText
 import ByzTopology
 import Foundation

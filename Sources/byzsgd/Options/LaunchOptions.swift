@@ -1,5 +1,5 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzWeb
 
 /// The headings of the options in the help of `launch` and `resume`.

@@ -1,7 +1,7 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzProtocol
-import ByzRecord
+import ByzRunStore
 import ByzReport
 import ByzText
 import ByzTopology

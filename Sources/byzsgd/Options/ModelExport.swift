@@ -1,11 +1,11 @@
-import ByzCommandLine
+import ByzCommands
 import ByzProtocol
-import ByzPython
-import ByzRecord
+import ByzPythonBridge
+import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
+import ByzModels
 import Foundation
 
 /// Writes a model of a run. It executes nothing unless it gets a `program`.

@@ -1,5 +1,5 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzReport
 import ByzTopology
 

@@ -1,6 +1,6 @@
 import ArgumentParser
-import ByzCommandLine
-import ByzRecord
+import ByzCommands
+import ByzRunStore
 import ByzReport
 import ByzSystem
 import ByzTopology

@@ -72,7 +72,7 @@ def _directories() -> Iterator[str]:
     yield os.path.join(_package, "_program")
     # The program has a copy of this package.
     resources = os.path.dirname(os.path.dirname(_package))
-    if os.path.basename(resources) == "byzsgd_ByzPython.resources":
+    if os.path.basename(resources) == "byzsgd_ByzPythonBridge.resources":
         yield os.path.dirname(resources)
     if path := shutil.which("byzsgd"):
         yield os.path.dirname(os.path.realpath(path))

@@ -1,7 +1,7 @@
 """A script's training loop as a state machine: events go in, actions come out.
 
 It holds no tensors and does no I/O. `loop.py` calls a method for each event, and performs the returned actions in
-order. Tests/Tiers/python/transcripts has commented examples.
+order. Tests/Integration/python/transcripts has commented examples.
 
 A *position* is the index of an optimizer step, counted from the start of the run. One step of the run covers
 `training.local_steps` positions. The run is the script's only clock: a late worker skips steps of the run, and a slow

@@ -1,5 +1,5 @@
-import ByzCommandLine
-import ByzKeys
+import ByzCommands
+import ByzCrypto
 import ByzLaunch
 import ByzProtocol
 import ByzReport

@@ -1,10 +1,10 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzProtocol
-import ByzPython
+import ByzPythonBridge
 import ByzSystem
 import ByzText
-import ByzWorkload
+import ByzModels
 
 struct LedgerCommand: Command {
   static let configuration = CommandConfiguration(

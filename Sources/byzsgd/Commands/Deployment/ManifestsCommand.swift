@@ -1,12 +1,12 @@
 import ArgumentParser
-import ByzCommandLine
-import ByzKeys
+import ByzCommands
+import ByzCrypto
 import ByzLaunch
 import ByzProtocol
-import ByzRecord
+import ByzRunStore
 import ByzText
 import ByzTopology
-import ByzWorkload
+import ByzModels
 
 struct ManifestsCommand: Command {
   static let configuration = CommandConfiguration(

@@ -1,4 +1,4 @@
-import ByzKeys
+import ByzCrypto
 import ByzNode
 import ByzProtocol
 import ByzSystem

@@ -1,17 +1,17 @@
 import ArgumentParser
-import ByzCommandLine
-import ByzKeys
+import ByzCommands
+import ByzCrypto
 import ByzLaunch
 import ByzNode
 import ByzNumerics
 import ByzProtocol
-import ByzPython
-import ByzRecord
+import ByzPythonBridge
+import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
 import ByzWeb
-import ByzWorkload
+import ByzModels
 import Foundation
 import Logging
 

@@ -1,5 +1,5 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzLaunch
 import ByzReport
 import ByzTopology

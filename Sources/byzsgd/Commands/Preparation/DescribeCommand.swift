@@ -1,11 +1,11 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzLaunch
-import ByzPython
+import ByzPythonBridge
 import ByzReport
 import ByzSystem
 import ByzTopology
-import ByzWorkload
+import ByzModels
 
 struct DescribeCommand: Command {
   static let configuration = CommandConfiguration(

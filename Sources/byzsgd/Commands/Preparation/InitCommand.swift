@@ -1,13 +1,13 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzPOSIX
-import ByzPython
+import ByzPythonBridge
 import ByzReport
 import ByzSystem
 import ByzText
-import ByzRecord
+import ByzRunStore
 import ByzTopology
-import ByzWorkload
+import ByzModels
 import Foundation
 
 struct InitCommand: Command {

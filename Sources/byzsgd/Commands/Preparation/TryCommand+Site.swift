@@ -1,11 +1,11 @@
-import ByzCommandLine
+import ByzCommands
 import ByzLaunch
 import ByzProtocol
 import ByzSimulation
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
+import ByzModels
 
 extension TryCommand {
   private static let stepsAtSite = 3

@@ -1,15 +1,15 @@
 import ArgumentParser
-import ByzCommandLine
-import ByzFields
+import ByzCommands
+import ByzSchema
 import ByzProtocol
-import ByzPython
-import ByzRecord
+import ByzPythonBridge
+import ByzRunStore
 import ByzReport
 import ByzSimulation
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
+import ByzModels
 import Foundation
 
 struct TryCommand: Command {

@@ -1,12 +1,12 @@
-import ByzCommandLine
-import ByzFields
+import ByzCommands
+import ByzSchema
 import ByzNumerics
 import ByzProtocol
-import ByzPython
-import ByzRecord
+import ByzPythonBridge
+import ByzRunStore
 import ByzText
 import ByzTopology
-import ByzWorkload
+import ByzModels
 
 extension EvaluateCommand {
   /// Reads the exported file, and starts the program with the file's seed, names, and frozen and local tensors.

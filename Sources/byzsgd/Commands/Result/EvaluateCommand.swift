@@ -1,14 +1,14 @@
 import ArgumentParser
-import ByzCommandLine
-import ByzFields
+import ByzCommands
+import ByzSchema
 import ByzProtocol
-import ByzPython
-import ByzRecord
+import ByzPythonBridge
+import ByzRunStore
 import ByzReport
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
+import ByzModels
 import Foundation
 
 extension ModelMeasurement.DataKind: EnumerableFlag {}

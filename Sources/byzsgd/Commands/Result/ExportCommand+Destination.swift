@@ -1,4 +1,4 @@
-import ByzCommandLine
+import ByzCommands
 import ByzSystem
 import ByzText
 import Foundation

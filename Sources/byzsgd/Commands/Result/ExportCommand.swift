@@ -1,10 +1,10 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzLaunch
-import ByzRecord
+import ByzRunStore
 import ByzText
 import ByzTopology
-import ByzWorkload
+import ByzModels
 import Foundation
 
 struct RunArgument: ParsableArguments {

@@ -1,13 +1,13 @@
-import ByzCommandLine
+import ByzCommands
 import ByzNode
 import ByzNumerics
 import ByzProtocol
-import ByzRecord
+import ByzRunStore
 import ByzReport
 import ByzSimulation
 import ByzSystem
 import ByzTopology
-import ByzWorkload
+import ByzModels
 
 /// Measures a model on this host. The results have no noise, so it neither sends nor stores them.
 struct ModelEvaluator {

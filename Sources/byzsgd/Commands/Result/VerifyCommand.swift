@@ -1,8 +1,8 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzPOSIX
 import ByzProtocol
-import ByzRecord
+import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology

@@ -1,13 +1,13 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzLaunch
-import ByzRecord
+import ByzRunStore
 import ByzReport
 import ByzSweep
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
+import ByzModels
 import Foundation
 
 struct AttackCommand: Command {

@@ -1,6 +1,6 @@
 import ArgumentParser
 import ByzAdversary
-import ByzCommandLine
+import ByzCommands
 import ByzText
 
 struct FaultsCommand: Command {

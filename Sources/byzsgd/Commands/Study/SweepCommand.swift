@@ -1,8 +1,8 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzLaunch
-import ByzPython
-import ByzRecord
+import ByzPythonBridge
+import ByzRunStore
 import ByzSweep
 import ByzSystem
 import ByzTopology

@@ -1,7 +1,7 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzLaunch
-import ByzRecord
+import ByzRunStore
 import ByzSystem
 import ByzText
 

@@ -1,9 +1,9 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzLaunch
 import ByzNumerics
 import ByzProtocol
-import ByzRecord
+import ByzRunStore
 import ByzReport
 import ByzSystem
 import ByzText

@@ -1,7 +1,7 @@
 import ArgumentParser
-import ByzCommandLine
+import ByzCommands
 import ByzLaunch
-import ByzRecord
+import ByzRunStore
 
 struct LaunchCommand: Command {
   static let configuration = CommandConfiguration(

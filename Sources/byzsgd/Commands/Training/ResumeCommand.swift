@@ -1,11 +1,11 @@
 import ArgumentParser
-import ByzCommandLine
-import ByzKeys
+import ByzCommands
+import ByzCrypto
 import ByzLaunch
-import ByzRecord
+import ByzRunStore
 import ByzSystem
 import ByzTopology
-import ByzWorkload
+import ByzModels
 
 struct ResumeCommand: Command {
   static let configuration = CommandConfiguration(

@@ -1,0 +1,82 @@
+import ByzSchema
+import ByzNumerics
+
+/// The format of momentums and of increments, the changes of a server's model in one step. Models are never rounded.
+public enum Precision: String, CaseIterable, Sendable {
+  case float32, int8, int4
+
+  /// The bits of an element, without the scale of its block.
+  package var bits: Int {
+    switch self {
+    case .float32: 32
+    case .int8: 8
+    case .int4: 4
+    }
+  }
+
+  /// How many quantized vectors are about as large as a model.
+  package var vectorsPerModel: Int { 32 / bits }
+}
+
+extension ProtocolConfiguration {
+  /// Whether momentums are quantized, and models travel as increments.
+  public var isQuantized: Bool { training.precision != .float32 }
+
+  /// The format of the increment of `step`; nil for floats. Statistics stay floats, since rounding
+  /// would undo the small changes of running means and counters.
+  package func quantization(at step: Int) -> Quantization? {
+    isQuantized ? Quantization(bits: training.precision.bits, step: step, exactCount: statistics) : nil
+  }
+
+  /// The format in which a vector of `kind` travels; nil for floats. A momentum's weight stays a float, too.
+  package func quantization(of kind: VectorKind, at step: Int) -> Quantization? {
+    guard kind == .momentum, isQuantized else { return nil }
+    return Quantization(bits: training.precision.bits, step: step, exactCount: statistics + (isWeighted ? 1 : 0))
+  }
+
+  /// The vector in which a `momentum` of d elements travels.
+  package func encoding(_ momentum: Vector, weight: Float, at step: Int) -> Vector {
+    let whole = isWeighted ? momentum.joined(with: Vector([weight])) : momentum
+    return whole.quantized(as: quantization(of: .momentum, at: step))
+  }
+
+  /// The weight in a result of `encoding`.
+  package func weight(in momentum: Vector) -> Float { isWeighted ? momentum.suffix(1)[0] : 1 }
+
+  /// The size of a momentum, in bytes.
+  public var momentumBytes: Int { incrementBytes + (isWeighted ? 4 : 0) }
+
+  /// The size of an increment, or in a run without them that of a model.
+  package var incrementBytes: Int { quantization(at: 0)?.byteCount(elements: dimension) ?? 4 * dimension }
+
+  /// The most increments that are smaller than a model together. A worker that is further behind gets the model.
+  package var maxIncrementsInReply: Int { training.precision.vectorsPerModel - 1 }
+
+  /// How many increments a node keeps of one server: enough for the longest reply for each of the last R steps.
+  package var retainedIncrements: Int { isQuantized ? maxIncrementsInReply + settings.retainedSteps - 1 : 0 }
+
+  /// The request of a worker that has the model of `step`, and sends no momentum that would ask for the next.
+  package func requestForModel(after step: Int) -> Message {
+    isQuantized ? .incrementRequest(step: step + 1, base: step) : .request(.model, step: step + 1)
+  }
+
+  /// The model after `increment`: the sum of the trained parameters, and the statistics of `increment`. Servers and
+  /// workers both call this, and so get the same bits.
+  package func applying(_ increment: Vector, to model: Vector) -> Vector {
+    Vector(uninitialized: dimension) { result in
+      guard let target = result.baseAddress else { return }
+      increment.decode(0..<dimension, to: target)
+      model.withUnsafeBufferPointer { for index in 0..<dimension - statistics { target[index] += $0[index] } }
+    }
+  }
+}
+
+extension FieldDeclaration<TrainingParameters> {
+  static var precision: Self {
+    choice(
+      "precision", of: Precision.allCases.map(\.rawValue), scope: .shared,
+      "The number format of momentums, and of the changes by which servers update their models. `int8` sends about a "
+        + "quarter of the bytes, and `int4` an eighth. Both need the protocol `agreed`.",
+      name: { $0.precision.rawValue }, take: { $1.precision = Precision(rawValue: $0) ?? .float32 })
+  }
+}

@@ -1,0 +1,294 @@
+import ByzSchema
+
+/// The learning rate of a step: eta_t = initial / (1 + t / decaySteps).
+public struct LearningRate: Hashable, Sendable {
+  public let initial: Double
+  /// The rate has halved after this many steps; nil keeps it constant.
+  public let decaySteps: Double?
+
+  public init(initial: Double, decaySteps: Double? = nil) {
+    self.initial = initial
+    self.decaySteps = decaySteps
+  }
+
+  /// eta_t for t = `step`.
+  public func at(_ step: Int) -> Double {
+    guard let decaySteps else { return initial }
+    return initial / (1 + Double(step) / decaySteps)
+  }
+}
+
+/// How gradients accumulate over steps. The momentum m is zero before the first step.
+///
+/// The papers on robust aggregation prove their guarantees for momentum at the workers, which reduces the variance of
+/// the rule's inputs. Momentum at the server exists for comparison.
+public struct Momentum: Hashable, Sendable {
+  public enum Form: String, CaseIterable, Sendable {
+    /// m <- beta m + (1 - beta) g; m is used (RESAM: Farhadkhani et al., ICML 2022, algorithm 1).
+    case dampened
+    /// m <- beta m + g; m is used (El-Mhamdi et al., ICLR 2021, section 2.3). At equal eta, steps are up to 1 / (1 -
+    /// beta) times as long.
+    case classical
+    /// m <- beta m + g; g + beta m is used: Nesterov's momentum, expressed at the point where the gradient was taken
+    /// (Sutskever et al., "On the importance of initialization and momentum in deep learning", ICML 2013, section 2).
+    case nesterov
+  }
+
+  public enum Location: String, CaseIterable, Sendable {
+    /// Each worker has a momentum of its gradients.
+    case worker
+    /// Each server has a momentum of the aggregates that it computes.
+    case server
+  }
+
+  /// The momentum of topologies that do not mention it.
+  public static let `default` = Momentum(coefficient: 0.9, form: .dampened)
+
+  /// beta, from 0 to below 1.
+  public let coefficient: Double
+  public let form: Form
+  public let location: Location
+
+  public init(coefficient: Double, form: Form, at location: Location = .worker) {
+    self.coefficient = coefficient
+    self.form = form
+    self.location = location
+  }
+}
+
+/// How often a worker draws each of its examples.
+public enum Balance: String, CaseIterable, Sendable {
+  /// All examples equally often.
+  case none
+  /// All of the worker's classes equally often. Workers whose classes have different frequencies then compute similar
+  /// gradients, which leaves attackers less room.
+  case classes
+}
+
+/// What servers and workers compute. Each property is also a field of a topology.
+public struct TrainingParameters: Hashable, Sendable {
+  /// How often `examplesPerRound` lets a site train in a round at most. A tiny site would only memorize its examples.
+  package static let maxTrainCalls = 16
+
+  /// The number of updates that a server makes.
+  public var steps = 500
+  /// The number of examples for a gradient.
+  public var batch = 32
+  /// How these examples are drawn.
+  public var balance = Balance.none
+  /// Examples that every worker adds to its own; nil for none. They need `Balance.classes`.
+  public var publicExamples: PublicExamples?
+  /// For a Flower app: a site repeats its training while it stays within this number of examples; nil to train once.
+  public var examplesPerRound: Int?
+  /// H: the number of gradients that a worker computes, each after a local update, before it sends their mean.
+  public var localSteps = 1
+  /// The learning rate of local updates; nil for the global one.
+  public var localLearningRate: Double?
+  /// The format of momentums, and of the changes of the servers' models.
+  public var precision = Precision.float32
+  public var learningRate = LearningRate(initial: 0.5, decaySteps: 300)
+  /// The learning rate rises to its value over this many gradients.
+  public var warmupSteps = 0
+  /// The learning rate falls towards zero over this many final gradients.
+  public var cooldownSteps = 0
+  /// How gradients accumulate over steps; nil for plain stochastic gradients.
+  public var momentum: Momentum? = .default
+  /// The largest Euclidean norm of a gradient; nil for no clipping.
+  public var gradientClip: Double?
+  /// lambda: lambda * theta is added to each gradient before clipping.
+  public var weightDecay = 0.0
+  /// How each worker protects its examples; nil for not at all.
+  public var privacy: Privacy?
+  /// T: servers gather after every T-th update.
+  public var gatherEvery = 10
+  /// The number of steps between evaluations of a server's model.
+  public var evaluateEvery = 50
+  /// The metric that decides which evaluated model is the best.
+  public var bestBy = BestMetric.loss
+
+  /// The default values of a long run, apart from those that depend on the rest of a topology, such as the cooldown.
+  public init() {}
+
+  public init(
+    steps: Int, gatherEvery: Int, learningRate: LearningRate, momentum: Momentum?,
+    gradientClip: Double? = nil, weightDecay: Double = 0, batch: Int = 32, evaluateEvery: Int = 50
+  ) {
+    self.steps = steps
+    self.gatherEvery = gatherEvery
+    self.learningRate = learningRate
+    self.momentum = momentum
+    self.gradientClip = gradientClip
+    self.weightDecay = weightDecay
+    self.batch = batch
+    self.evaluateEvery = evaluateEvery
+  }
+
+  /// How far a server moves in `step`: H times eta, because it gets the mean of H gradients.
+  public func rate(at step: Int) -> Double { Double(localSteps) * gradientRate(at: step * localSteps) }
+
+  /// The learning rate of a worker's local updates in `step`.
+  public func localRate(at step: Int) -> Double { localLearningRate ?? gradientRate(at: step * localSteps) }
+
+  private func gradientRate(at gradients: Int) -> Double {
+    let remaining = max(1, Double(gradientCount) - Double(gradients))
+    return learningRate.at(gradients) * min(1, Double(gradients + 1) / Double(max(1, warmupSteps)))
+      * min(1, remaining / Double(max(1, cooldownSteps)))
+  }
+
+  /// The number of gradients that a worker computes in the whole run.
+  public var gradientCount: Int { steps * localSteps }
+
+  /// The cooldown of a topology that does not mention one, unless workers have their own optimizer.
+  package var defaultCooldownSteps: Int { gradientCount / 2 }
+
+  /// A fiftieth of the run in steps, and at least one. By default, a run is saved and measured at least this often.
+  package var fiftieth: Int { max(1, steps / 50) }
+
+  /// Whether a server evaluates its model after `step`.
+  public func evaluates(after step: Int) -> Bool { step % evaluateEvery == 0 || step == steps }
+}
+
+extension TrainingParameters {
+  fileprivate static let maxLocalSteps = 10_000
+
+  /// The default of `gatherEvery` where a Byzantine server can show each worker another model without being convicted.
+  /// Documentation/measurements/worst-cases.md has the measurements that led to it.
+  package static let protectiveGatherInterval = 5
+
+  /// The section `training` of a topology, except the aggregation rule.
+  package static let fields: [FieldDeclaration<Self>] = [
+    .integer(
+      "steps", \.steps, in: 1...NumberBounds.maxValue, scope: .shared,
+      "The length of the run: how often each server updates its model. Other federated systems call these "
+        + "rounds."),
+    .integer(
+      "batch", \.batch, in: 1...1_000_000, scope: .shared,
+      "The batch size: how many examples a worker draws, with replacement, for one gradient. With `privacy`, it "
+        + "is the average size. A script with its own loop makes its own batches."),
+    .publicExamples,
+    .choice(
+      "balance", of: Balance.allCases.map(\.rawValue), scope: .shared,
+      "With `classes`, each worker [draws its own classes equally often](../guides/non-iid-data.md). That protects "
+        + "sites with label skew, but the model then predicts as if all classes were equally frequent.",
+      name: { $0.balance.rawValue }, take: { name, training in training.balance = Balance(rawValue: name) ?? .none }),
+    FieldDeclaration(
+      "examples_per_round", scope: .shared,
+      "For a Flower app whose sites differ in size: usually the largest site's `num-examples`. Smaller sites then "
+        + "[repeat their training](../guides/non-iid-data.md#sites-of-different-sizes) up to \(maxTrainCalls) times "
+        + "in a round, so that all do about equal work. By default, each site trains once.",
+      schema: .integer(in: 1...NumberBounds.maxValue), yaml: { $0.examplesPerRound?.description },
+      read: { field, training in
+        guard field.value != nil else { return }
+        training.examplesPerRound = field.integer(in: 1...NumberBounds.maxValue, defaultValue: 1)
+      }),
+    .integer(
+      "local_steps", \.localSteps, in: 1...maxLocalSteps, scope: .shared,
+      "How many batches a worker trains on, with its own copy of the model, before it sends the result. With 10 "
+        + "local steps, the same number of batches needs a tenth of the traffic."),
+    .number(
+      "local_learning_rate", \.localLearningRate, in: .positive, scope: .shared,
+      "The learning rate of a worker's local steps. By default, it is `learning_rate`."),
+    .precision, .learningRate,
+    .integer(
+      "warmup_steps", \.warmupSteps, in: 0...NumberBounds.maxValue, scope: .shared,
+      "The number of steps at the start over which the learning rate rises to its full value. Each local step "
+        + "counts."),
+    .integer(
+      "cooldown_steps", \.cooldownSteps, in: 0...NumberBounds.maxValue * maxLocalSteps, scope: .shared,
+      hasFixedDefault: false,
+      "The number of steps at the end over which the learning rate falls linearly towards 0. Each local step "
+        + "counts. A cooldown is part of the defence, since it calms a model that attackers make oscillate. "
+        + "Default: half of the run, or 0 for a program with its own optimizer."),
+    .momentum,
+    .number(
+      "gradient_clip", \.gradientClip, in: .positive, scope: .shared,
+      "The largest Euclidean norm of a gradient. Workers scale longer ones down. By default, nothing is "
+        + "clipped."),
+    .number(
+      "weight_decay", \.weightDecay, in: .notNegative, scope: .shared,
+      "The strength of L2 regularisation: the parameters times this number are added to each gradient, before "
+        + "clipping."),
+    .privacy,
+    .integer(
+      "gather_every", \.gatherEvery, in: 1...NumberBounds.maxValue, scope: .shared, hasFixedDefault: false,
+      "The number of steps between gathers, in which the servers pull their models back together by taking "
+        + "their median. Default: a fiftieth of the steps, from 1 to \(TrainingParameters().gatherEvery). With "
+        + "`protocol: paper`, it is at most \(protectiveGatherInterval) if a server may be Byzantine."),
+    .integer(
+      "evaluate_every", \.evaluateEvery, in: 1...NumberBounds.maxValue, hasFixedDefault: false,
+      "The number of steps between evaluations of a server's model on the test data. Training continues "
+        + "meanwhile, so some evaluations are skipped if they take too long. Default: a fiftieth of the steps, from 1 "
+        + "to \(TrainingParameters().evaluateEvery)."),
+    .bestBy,
+  ]
+}
+
+extension FieldDeclaration<TrainingParameters> {
+  fileprivate static var learningRate: Self {
+    FieldDeclaration(
+      "learning_rate", scope: .shared,
+      "A number gives a rate that only warmup and cooldown change. With a mapping, the rate also decays: after "
+        + "a worker's t-th batch, it is `initial / (1 + t / decay_steps)`. For a program with its own optimizer, this "
+        + "is the [outer learning rate](../guides/language-models.md#an-outer-optimizer), and 1 by default.",
+      schema: .either(
+        .number(in: .positive),
+        .mapping(["initial": .number(in: .positive), "decay_steps": .number(in: .positive)], required: ["initial"])),
+      yaml: { training in
+        let rate = training.learningRate
+        return "{initial: \(rate.initial), decay_steps: \(rate.decaySteps.map { "\($0)" } ?? "null")}"
+      },
+      digest: { training in
+        "\(training.learningRate.initial) \(training.learningRate.decaySteps.map { "\($0)" } ?? "constant")"
+      },
+      read: { field, training in
+        guard let value = field.value else { return }
+        guard case .mapping = value.content else {
+          training.learningRate = LearningRate(initial: field.number(in: .positive, defaultValue: 1))
+          return
+        }
+        let section = Section<String>(field, known: ["initial", "decay_steps"])
+        let initial = section["initial"]
+        let decay = section["decay_steps"]
+        if initial.value == nil { initial.reportMissing("the learning rate of step 0") }
+        training.learningRate = LearningRate(
+          initial: initial.number(in: .positive, defaultValue: 1),
+          decaySteps: decay.value.map { _ in decay.number(in: .positive, defaultValue: 1) })
+      })
+  }
+
+  /// With `at: none`, the other fields are checked but have no effect, so that one `--set` can switch momentum off.
+  fileprivate static var momentum: Self {
+    FieldDeclaration(
+      "momentum", scope: .shared,
+      "Workers send a moving average m of their gradients g, which has less noise for attackers to hide in. "
+        + "With the `coefficient` b, the form `dampened` computes `m = b m + (1 - b) g`, and `classical` computes "
+        + "`m = b m + g`. `nesterov` does the latter, but uses `g + b m`. `at: server` averages only after the "
+        + "aggregation, for comparison. `at: none` turns momentum off, which is the default for programs with their "
+        + "own optimizer.",
+      schema: .mapping([
+        "coefficient": .number(in: .belowOne), "form": .choice(of: Momentum.Form.allCases.map(\.rawValue)),
+        "at": .choice(of: Momentum.Location.allCases.map(\.rawValue) + ["none"]),
+      ]),
+      yaml: { training in
+        training.momentum.map {
+          "{coefficient: \($0.coefficient), form: \($0.form.rawValue), at: \($0.location.rawValue)}"
+        } ?? "{at: none}"
+      },
+      digest: { training in
+        training.momentum.map { momentum in
+          let location = momentum.location == .worker ? "" : " at \(momentum.location.rawValue)"
+          return "\(momentum.form.rawValue) \(momentum.coefficient)\(location)"
+        } ?? "none"
+      },
+      read: { field, training in
+        let section = Section<String>(field, known: ["coefficient", "form", "at"])
+        let defaultValue = Momentum.default
+        let coefficient = section["coefficient"].number(in: .belowOne, defaultValue: defaultValue.coefficient)
+        let form = section["form"].choice(of: Momentum.Form.self) ?? defaultValue.form
+        let locations: [(name: String, choice: Momentum.Location?)] =
+          Momentum.Location.allCases.map { ($0.rawValue, $0) } + [("none", nil)]
+        let location: Momentum.Location? = section["at"].choice(of: locations) ?? .some(defaultValue.location)
+        training.momentum = location.map { Momentum(coefficient: coefficient, form: form, at: $0) }
+      })
+  }
+}

@@ -1,0 +1,203 @@
+import ByzMetrics
+import ByzNumerics
+import ByzProtocol
+import ByzPythonBridge
+import ByzRunStore
+import ByzSystem
+import ByzText
+import ByzTopology
+import ByzTransport
+import Logging
+
+/// What the machine asks for.
+extension Node {
+  func pass(_ event: Event) throws {
+    meter.charge(\.links)
+    let actions = machine.handle(event, at: started.duration(to: .now))
+    meter.charge(\.machine)
+    if let failure = CustomFunctions.shared.failure { return lifecycle.fail("\(failure)") }
+    for action in actions where lifecycle.isActive { try perform(action) }
+    if lifecycle.isActive, let failure = VectorStore.current?.failure { end(ofStore: failure) }
+  }
+
+  func end(ofStore failure: String) {
+    let advice = "free some space or set \(VectorPlacement.directoryVariable), and resume the node"
+    lifecycle.fail("\(failure); \(advice)", status: ExitStatus.temporary)
+  }
+
+  func perform(_ action: Action) throws {
+    switch action {
+    case .send(let message, let receivers):
+      if let step = message.committedStep, topology.areVectorsSigned {
+        updateRestartRecord { try $0.note(signing: SigningPosition(generation: generation, step: step)) }
+      }
+      watchdog.note(sending: message, to: receivers)
+      if lifecycle.isActive { try links.send(message, nil, to: receivers) }
+    case .computeGradient(let step, let draw, let poison, let work, let parameters):
+      gradients?.compute(step: step, draw: draw, poison: poison, work: work, at: parameters, in: generation)
+    case .schedule(let timer, let milliseconds):
+      timers.schedule(timer, afterMilliseconds: milliseconds)
+    case .report(let report):
+      note(report)
+    case .notify(let notice):
+      handle(notice)
+    case .save(let checkpoint) where id.role == .server && checkpoint.step == topology.training.steps:
+      checkpoints.saveAndWait([checkpoint])
+    case .save(let checkpoint):
+      checkpoints.save(checkpoint)
+    case .warn(let warning):
+      logger.warning("\(warning)")
+    case .promise(let state):
+      // If the final model could not be written, its file may still have that of a run with other settings.
+      let hasCompleted = state.hasCompleted && checkpoints.hasJustWritten(topology.training.steps)
+      updateRestartRecord { try $0.promise(state.generations, hasCompleted: hasCompleted) }
+      note(departures: state.departures)
+    case .enter(let generation, let retained, let claimants):
+      try enter(generation, saving: retained, claimants: claimants)
+    case .reserve(let position):
+      updateRestartRecord { try $0.reserve(below: position) }
+    case .forward(let message, let signed, let receivers):
+      try links.send(message, signed, to: receivers)
+    case .persist(let signed) where signed.statement.isOfFinalModel:
+      keep(finalSignature: signed)
+    case .persist(let statement):
+      updateRestartRecord { try $0.persist(statement) }
+    case .convict(let evidence):
+      note(evidence)
+    case .reject(let sender, let reason):
+      links.countDropped(from: sender, reason.rawValue)
+    case .diverge(let step):
+      lifecycle.fail(NodeOutcome.divergence(of: id.role, at: step), as: .diverged, status: ExitStatus.unrecoverable)
+    case .finish:
+      // The node may have completed the run in an earlier generation.
+      if case .running = lifecycle { record.noteFinalModel() }
+      lifecycle.finish(.completed)
+    case .crash:
+      logger.info("\(id) crashes: its fault says so")
+      directory.record(StatusEvent(.kill), of: id)
+      exitAsCrashed()
+    case .leak(let message, let sender):
+      try (links as? Transport)?.leak(message, of: sender)
+    case .garble(let message, let receivers, let damages):
+      try (links as? Transport)?.garble(message, to: receivers, damages)
+    }
+  }
+
+  func enter(_ generation: Int, saving retained: [Checkpoint], claimants: [NodeID]) throws {
+    record.note(generation: generation, claimants: claimants)
+    let names = claimants.map(\.description).joined(separator: ", ")
+    logger.notice(
+      """
+      enters generation \(generation) at step \(record.step): the run has made no step since nodes were restarted, and \
+      continues from its checkpoints\(names.isEmpty ? "" : "; restarts were claimed by \(names)")
+      """)
+    self.generation = generation
+    lifecycle.enterGeneration()
+    watchdog.isFinishing = false
+    gradients?.validated = nil
+    links.enter(generation: generation)
+    timers.cancelAllButFaults()
+    checkpoints.saveAndWait(retained)
+    try pass(.restored(Self.checkpoints(of: id, in: topology, directory, logger: logger).updated(with: retained)))
+  }
+
+  /// If the update fails, the node ends: it must not sign or promise what it could forget.
+  private func updateRestartRecord(_ write: (RestartRecord) throws -> Void) {
+    do { try write(restartRecord) } catch { lifecycle.fail("\(error)", status: ExitStatus.temporary) }
+  }
+
+  /// The node continues if the disk is full. Otherwise a Byzantine worker could end it by leaving.
+  func note(departures: [NodeID: Int]) {
+    do { try restartRecord.note(departures: departures) } catch {
+      logger.warning("\(error); after a restart, this server may not know which peers have left")
+    }
+  }
+
+  private func keep(finalSignature signed: SignedStatement) {
+    do {
+      try directory.add(signed, toSignaturesOf: id, in: topology)
+    } catch {
+      logger.warning("\(error); a model that is exported here may lack the signature of \(signed.statement.author)")
+    }
+  }
+
+  func note(_ evidence: Evidence) {
+    let author = evidence.author
+    if author == id {
+      logger.error(
+        """
+        another process signs with the key of \(id), or its disk was copied: the other nodes reject this node from now \
+        on
+        """
+      )
+    }
+    do {
+      try directory.write(evidence, of: id, in: topology)
+      logger.warning(
+        "\(author) has signed two different vectors for one step; proof: \(directory.evidence(against: author, of: id))"
+      )
+    } catch {
+      logger.error("\(author) has signed two different vectors for one step, but the proof cannot be saved: \(error)")
+    }
+  }
+
+  func handle(_ notice: Notice) {
+    switch notice {
+    case .finalModel(let parameters, _):
+      record.noteFinalModel()
+      watchdog.isFinishing = true
+      save(finalModel: parameters)
+      gradients?.finish(with: parameters, in: generation)
+      gradients?.awaitProgram()
+      lifecycle.noteFinalModel()
+    case .stalled:
+      checkpoints.saveAll(machine.checkpoints)
+      logger.warning("\(notice); step \(record.step) is saved, and this server keeps serving")
+    case .left:
+      watchdog.isFinishing = true
+      lifecycle.depart(.left, "\(notice)")
+      logger.notice("\(notice)")
+    case .stopped:
+      watchdog.isFinishing = true
+      lifecycle.depart(.stopped, "\(notice)")
+      logger.notice("stops at step \(record.step): \(notice)")
+    }
+  }
+
+  /// Writes on the thread of the gradients, which is idle now, so that the worker keeps serving its peers.
+  private func save(finalModel: Vector) {
+    gradients?.thread.perform { [id, topology, directory, logger, mailbox] _ in
+      do { try directory.write(finalModel: finalModel, of: id, in: topology) } catch {
+        let reason = "\(error); \(id) ends without a file of the final model"
+        // A site may have no other copy. The directory of a whole run has those of the servers.
+        if directory.site == nil { logger.warning("\(reason)") } else { mailbox.post(.failed(reason)) }
+      }
+    }
+  }
+
+  var cpuTime: CPUTime {
+    meter.total(
+      work: gradients?.thread.cpuSeconds ?? evaluations?.thread.cpuSeconds ?? 0, records: record.threadSeconds,
+      links: links.linkCPUSeconds)
+  }
+
+  func note(_ report: Report) {
+    meter.charge(\.links)
+    record.note(
+      report, cpu: { [self] in cpuTime }, traffic: { try? links.report(silentFor: .zero).counters })
+    meter.charge(\.records)
+    gradients?.note(report)
+    log.note(report, at: record.step, lacksPeers: !watchdog.unconnectedPeers.isEmpty)
+    switch report {
+    case .updated(let step, let model, _, _, _), .resumed(let step, let model), .adopted(let step, let model, _):
+      watchdog.isFinishing = step == topology.training.steps
+      if watchdog.isFinishing { lifecycle.noteFinalModel() }
+      if let initial = record.takeInitialModel() { evaluations?.request(initial: initial) }
+      if topology.training.evaluates(after: step) { evaluations?.request(step: step, model) }
+    case .inputs(_, .lacksWitnesses(let servers)):
+      watchdog.note(awaiting: servers)
+    case .nonFinite, .counted, .estimated, .rejected, .forged, .inputs:
+      break
+    }
+  }
+}

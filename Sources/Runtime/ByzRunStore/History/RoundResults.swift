@@ -1,0 +1,104 @@
+import ByzMetrics
+import ByzNumerics
+import ByzProtocol
+import ByzSystem
+import ByzTopology
+import ByzModels
+import Foundation
+
+/// What a Flower app has measured in each round, according to the honest workers whose results are in a run directory.
+package struct RoundResults: Sendable {
+  package struct Curve {
+    package enum Kind: CaseIterable {
+      /// The mean of the clients' evaluations, weighted by their examples.
+      case federated
+      /// The median of the workers' results of `evaluate_fn`.
+      case central
+    }
+
+    package let kind: Kind
+    package let metric: String
+    /// In order. A worker that has missed a round has no result for it.
+    package let points: [(round: Int, value: Double, workers: Int)]
+  }
+
+  private struct Result {
+    let metrics: [Curve.Kind: [String: Double]]
+    let examples: Double
+
+    init(_ validation: Validation) {
+      var own = validation.ofOwnData?.metrics.filter { !ClassRecall.isName($0.key) } ?? [:]
+      own["accuracy"] = validation.accuracy
+      own["loss"] = validation.loss
+      metrics = [.federated: own, .central: validation.centralMetrics]
+      examples = Double(max(1, validation.sample?.weight ?? validation.sample?.examples ?? 1))
+    }
+  }
+
+  private let steps: Int
+  private var readers: [TailReader]
+  private var results: [Downsampled<Result>]
+
+  /// Reads nothing yet. Other runs than those of an app have no such results.
+  package init(of topology: Topology, in directory: RunDirectory) {
+    steps = topology.training.steps
+    let nodes = topology.isFlowerApp ? directory.ownNodes(in: topology) : []
+    readers = nodes.filter { $0.role == .worker && topology.faults[$0] == nil }.map {
+      TailReader(
+        path: directory.validation(of: $0), beneath: directory.root, atMost: NodeFile.validation.limit(in: topology))
+    }
+    results = readers.map { _ in Downsampled(unit: topology.training.evaluateEvery) }
+  }
+
+  /// These results with what the workers have written since. See `TailReader.read` for `portion`.
+  package func updated(portion: Int = .max) -> RoundResults {
+    var new = self
+    for index in readers.indices {
+      var reader = readers[index]
+      reader.read(portion: portion) { line in
+        if let found = Validation(line: Data(line), steps: steps) { new.results[index][found.step] = Result(found) }
+      }
+      new.readers[index] = reader
+    }
+    return new
+  }
+
+  /// For each kind: the accuracy, the loss, and then further metrics.
+  package var curves: [Curve] {
+    Curve.Kind.allCases.flatMap { kind in
+      (["accuracy", "loss"] + furtherMetrics(of: kind)).map { curve(of: $0, kind) }.filter { !$0.points.isEmpty }
+    }
+  }
+
+  /// The last round in which the workers' accuracies or losses by `evaluate_fn` differ by more than 1 %, which rounding
+  /// does not explain. Other metrics may be times.
+  var differingEvaluations: Finding? {
+    for metric in ["accuracy", "loss"] {
+      for (round, values) in results.byStep({ $0.metrics[.central]?[metric] }).reversed() where round > 0 {
+        guard let lowest = values.min(), let highest = values.max(), (highest - lowest).isFinite,
+          highest - lowest > max(0.01 * abs(highest), 1e-6)
+        else { continue }
+        return .differingEvaluations(metric: metric, round: round, lowest: lowest, highest: highest)
+      }
+    }
+    return nil
+  }
+
+  /// Those that most workers have reported last. A single one could invent any number of names.
+  private func furtherMetrics(of kind: Curve.Kind) -> [String] {
+    let names = results.compactMap { $0.values.max { $0.key < $1.key }?.value.metrics[kind]?.keys }
+    let counts = Dictionary(names.joined().map { ($0, 1) }, uniquingKeysWith: +)
+    return counts.filter { 2 * $0.value > names.count && !["accuracy", "loss"].contains($0.key) }.keys.sorted()
+  }
+
+  private func curve(of metric: String, _ kind: Curve.Kind) -> Curve {
+    let rounds = results.byStep { result in result.metrics[kind]?[metric].map { (value: $0, weight: result.examples) } }
+    let points = rounds.map { round, samples in
+      let total: Double = samples.map(\.weight).reduce(0, +)
+      let mean: Double = samples.map { $0.weight / total * $0.value }.reduce(0, +)
+      let value = kind == .central ? median(of: samples.map(\.value)) ?? mean : mean
+      return (round: round, value: value, workers: samples.count)
+    }
+    return Curve(kind: kind, metric: metric, points: points)
+  }
+}

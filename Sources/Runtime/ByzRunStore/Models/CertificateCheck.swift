@@ -1,0 +1,143 @@
+import ByzProtocol
+import ByzPythonBridge
+import ByzSystem
+import ByzText
+import ByzTopology
+
+/// What `byzsgd verify` finds out about an exported file. Documentation/guides/certificate.md describes the fields.
+package struct CertificateCheck: Encodable {
+  package enum Outcome: String, Encodable {
+    /// Enough servers have signed all tensors of the file.
+    case certified
+    /// As `certified`, but the file has further tensors, which no server has signed.
+    case partlyCertified = "partly-certified"
+    case notCertified = "not-certified"
+  }
+
+  package private(set) var outcome = Outcome.notCertified
+  private(set) var reason = ""
+  private let topologyDigest: String
+  private var modelHash: String?
+  private var generation: Int?
+  private(set) var signedBy: [String] = []
+  private var invalidSignatures: [String] = []
+  private let signaturesNeeded: Int
+  private var addedTensors: [String] = []
+  private var lackingTensors: [String] = []
+  private var terms: String?
+  private var sites: [String]?
+  private var isProgramChecked = false
+
+  /// Checks the file at `path` against `topology`, and against the files of `program` unless that is nil.
+  package init(ofFileAt path: String, in topology: Topology, program: SealedProgram? = nil) {
+    signaturesNeeded = topology.quorums.certificateSize
+    topologyDigest = topology.digestText
+    do {
+      try check(ExportedFile(path: path), in: topology, program)
+    } catch {
+      reason = "\(error)".sanitized(atMost: 1_000)
+    }
+  }
+
+  private mutating func check(_ file: ExportedFile, in topology: Topology, _ program: SealedProgram?) throws {
+    let hash = try file.commonHash()
+    guard let text = file.metadata.certificate else {
+      throw Failure(
+        description: "the file has no certificate. Servers sign only the model after the last step, in runs of "
+          + "the agreed protocol that tolerate a Byzantine server")
+    }
+    modelHash = hash.bytes.hexadecimal
+    guard let certificate = Certificate(text) else { throw Failure(description: "the file's certificate is damaged") }
+    guard certificate.run == topology.digest else {
+      throw Failure(
+        description: "the certificate is of a run whose topology has the digest "
+          + "\(certificate.run.hexadecimal.prefix(64)), and this one has \(topology.digestText). The file is of "
+          + "another run or was changed, or this is not the topology exactly as the nodes ran it. A run directory has "
+          + "that as topology.yaml, and as topology-\(certificate.run.hexadecimal.prefix(8)).yaml after a resume")
+    }
+    try check(certificate.terms, in: topology, program)
+    generation = certificate.generation
+    let signers = certificate.signers(ofModel: hash, in: topology)
+    signedBy = signers.map(\.description)
+    invalidSignatures = Set(certificate.signatures.keys).subtracting(signers).sorted().map(\.description)
+    let metadata = file.metadata
+    addedTensors = metadata.added.sorted().map(\.text)
+    lackingTensors = metadata.local.union(metadata.frozen.keys).subtracting(metadata.added).sorted().map(\.text)
+    guard !signers.isEmpty else {
+      throw Failure(description: "no server has signed this model: the file or its certificate was changed")
+    }
+    reason =
+      "\(signers.count) of \(topology.quorums.servers.count) servers have signed, and \(signaturesNeeded) are needed"
+    if signers.count >= signaturesNeeded { outcome = addedTensors.isEmpty ? .certified : .partlyCertified }
+  }
+
+  private mutating func check(_ signed: SignedTerms?, in topology: Topology, _ program: SealedProgram?) throws {
+    guard let signed else {
+      if program == nil { return }
+      throw Failure(description: "the certificate covers no program, since its run had no keys of byzsgd keys --site")
+    }
+    guard signed == SignedTerms(of: topology, files: signed.files) else {
+      throw Failure(
+        description: "the certificate has other terms than this topology: a site's name, an argument or the name of "
+          + "the program, or a setting differs, or the certificate was changed")
+    }
+    let files = Set(signed.files.filter { $0.hasPrefix(SealedProgram.linePrefix) })
+    if let program, let line = files.symmetricDifference(program.lines).min() {
+      throw Failure(description: "the run had another program; changed, added or missing is the \(line)")
+    }
+    terms = signed.hash.hexadecimal
+    sites = Set(topology.nodes.values.compactMap(\.resolvedSite)).sorted()
+    isProgramChecked = program != nil
+  }
+
+  package var exitStatus: Int32 {
+    switch outcome {
+    case .certified: ExitStatus.completed
+    case .partlyCertified: ExitStatus.partlyCertified
+    case .notCertified: ExitStatus.failed
+    }
+  }
+
+  /// Lines for a terminal.
+  ///
+  /// - Parameter byzantine: how many servers may be Byzantine.
+  package func text(tolerating byzantine: Int) -> String {
+    var lines = ["\(outcome.rawValue.replacing("-", with: " ")): \(reason)"]
+    if !signedBy.isEmpty { lines.append("signed by: \(signedBy.joined(separator: ", "))") }
+    if !invalidSignatures.isEmpty {
+      lines.append("invalid signatures: \(invalidSignatures.prefix(20).joined(separator: ", "))")
+    }
+    if let modelHash { lines.append("model hash: \(modelHash)") }
+    if !signedBy.isEmpty { lines.append("topology digest: \(topologyDigest)") }
+    if outcome != .notCertified, let terms, let sites {
+      lines += ["terms: \(terms)", "sites: \(sites.map { $0.shown() }.joined(separator: ", "))"]
+      lines.append("program: \(isProgramChecked ? "all files are those of the terms" : "not checked; see --program")")
+    }
+    if outcome == .notCertified, signedBy.count > byzantine {
+      lines.append("At least one honest server ended with these numbers, but others may have different ones.")
+    }
+    if outcome != .notCertified { lines += meaning(tolerating: byzantine).map { $0.wrapped(to: 100) } }
+    return lines.map { "\($0)\n" }.joined()
+  }
+
+  private func meaning(tolerating byzantine: Int) -> [String] {
+    let bound = byzantine == 1 ? "one server is" : "\(byzantine) servers are"
+    var lines = [
+      "If at most \(bound) Byzantine, this proves that honest servers ended the run with these numbers, and "
+        + "with these names of tensors, columns and classes. No other model of generation "
+        + "\(generation ?? 0) of this run can be certified.",
+      "That relies on the keys in the topology, so confirm its digest with the members of the run.",
+      "It does not prove that the model is good, that it has no backdoor, or which data it has learned from.",
+    ]
+    if !addedTensors.isEmpty {
+      lines.append(
+        "Not covered: the tensors that a site has added, which may have any numbers: \(DataNames.shown(addedTensors)).")
+    }
+    if !lackingTensors.isEmpty {
+      lines.append(
+        "Not covered: the frozen and local tensors, which whatever loads the file must supply: "
+          + "\(DataNames.shown(lackingTensors)).")
+    }
+    return lines
+  }
+}

@@ -1,0 +1,142 @@
+import ByzNumerics
+import ByzProtocol
+import ByzSystem
+import ByzText
+import ByzTopology
+import ByzModels
+import Foundation
+
+/// Checkpoints that PyTorch can read. Tensors of the momentum and the last aggregate have the prefixes `momentum.` and
+/// `aggregate.`.
+extension RunDirectory {
+  /// Writes a checkpoint atomically, and deletes old files, or if the disk is full, deletes them first.
+  package func write(_ checkpoint: Checkpoint, of node: NodeID, in topology: Topology) throws {
+    let trained = topology.model.trainedTensors
+    let parts = [
+      checkpoint.model.map { Safetensors.TensorGroup(vector: $0, tensors: topology.model.tensors) },
+      checkpoint.momentum.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "momentum.") },
+      checkpoint.aggregate.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "aggregate.") },
+    ].compactMap(\.self)
+    try makingRoom(for: node, in: topology) {
+      try Safetensors.write(
+        parts, metadata: metadata(of: node, step: checkpoint.step, in: topology),
+        to: self.checkpoint(of: node, step: checkpoint.step))
+    }
+    let steps = steps(of: .checkpoint, node, in: topology)
+    removeFiles(
+      of: .checkpoint, node, in: topology,
+      keeping: Checkpoint.kept(of: steps, savedEvery: topology.settings.checkpointEvery, at: checkpoint.step))
+  }
+
+  /// Calls `write`, and while the disk is full, deletes the oldest checkpoint of `node` and tries again.
+  ///
+  /// It always keeps the newest checkpoint, and the newest one of a step at which all nodes save one. So the node can
+  /// continue in any case.
+  func makingRoom(for node: NodeID, in topology: Topology, _ write: () throws -> Void) throws {
+    while true {
+      do {
+        return try write()
+      } catch let failure as WriteFailure where failure.isDiskFull {
+        let every = topology.settings.checkpointEvery
+        let steps = steps(of: .checkpoint, node, in: topology)
+        let needed = [steps.last, steps.last { every > 0 && $0 % every == 0 }]
+        guard let oldest = steps.first(where: { !needed.contains($0) }),
+          unlink(checkpoint(of: node, step: oldest)) == 0
+        else { throw failure }
+      }
+    }
+  }
+
+  /// The steps of the files of one kind that `node` has saved, in order.
+  func steps(of file: NodeFile, _ node: NodeID, in topology: Topology) -> [Int] {
+    file.steps(among: names(of: node), in: topology)
+  }
+
+  /// The checkpoints of `node`, and what is wrong with unusable ones.
+  ///
+  /// - Throws: if a file of `node` has a format that this program cannot use.
+  package func checkpoints(
+    of node: NodeID, in topology: Topology
+  ) throws -> (found: [Checkpoint], problems: [String]) {
+    try checkFormats(of: node)
+    let steps = steps(of: .checkpoint, node, in: topology)
+    var found: [Checkpoint] = []
+    var problems: [String] = []
+    do {
+      if let initial = try InitialModel(of: topology).checkpoint(of: node, besides: steps) { found.append(initial) }
+    } catch  where topology.initialModel != nil {
+      problems.append("\(error)")
+    }
+    for step in steps {
+      do {
+        found.append(try readCheckpoint(of: node, step: step, in: topology))
+      } catch {
+        problems.append("\(error)")
+      }
+    }
+    return (found, problems)
+  }
+
+  /// The directory in which `node` records its generations if vectors are not signed.
+  package func generations(of node: NodeID) -> String { path(of: .generations, node) }
+
+  /// Moves the checkpoints and best models of `node` into a new directory, so that a new run does not use them.
+  ///
+  /// - Returns: the directory; nil if there are no checkpoints.
+  package func archiveCheckpoints(of node: NodeID) -> String? {
+    let directory = nodeDirectory(of: node)
+    // Checkpoints of any step, since the new run may be shorter.
+    let checkpoints = names(of: node).filter(Self.isModelFile)
+    guard !checkpoints.isEmpty,
+      let number = (1...1000).first(where: { mkdir("\(directory)/previous-\($0)", 0o777) == 0 })
+    else { return nil }
+    for name in checkpoints { rename("\(directory)/\(name)", "\(directory)/previous-\(number)/\(name)") }
+    return "\(directory)/previous-\(number)"
+  }
+
+  private func readCheckpoint(of node: NodeID, step: Int, in topology: Topology) throws -> Checkpoint {
+    let path = checkpoint(of: node, step: step)
+    let opened = try openTensors(at: path)
+    let file = try Safetensors.File(opened, atMost: NodeFile.checkpoint.limit(in: topology), path: path)
+    for (key, own) in metadata(of: node, step: step, in: topology).sorted(by: { $0.key < $1.key }) {
+      guard let theirs = file.header.metadata[ExactText(key)], theirs != own else { continue }
+      throw Safetensors.Malformed(path: file.path, reason: "its \(key) is \(theirs.sanitized), not \(own)")
+    }
+    let trained = topology.model.trainedTensors
+    // Only a node has a store, and it replaces its files as a whole. Most of its checkpoints are never used.
+    let mapping = VectorStore.takes(topology.vectorBytes) ? opened.mapped() : nil
+    func vector(at range: Range<Int>) throws -> Vector {
+      guard let mapping, let base = mapping.bytes.baseAddress, range.lowerBound.isMultiple(of: 4) else {
+        return try file.vector(at: range)
+      }
+      let elements = (base + range.lowerBound).assumingMemoryBound(to: Float.self)
+      return Vector(borrowing: elements, count: range.count / 4, owner: mapping)
+    }
+    let model = node.role == .server ? try vector(at: file.modelRange(topology.model.tensors)) : nil
+    let momentum = try file.range(of: trained, prefix: "momentum.").map(vector)
+    let aggregate = try file.range(of: trained, prefix: "aggregate.").map(vector)
+    guard [model, momentum, aggregate].allSatisfy({ $0?.isFinite ?? true }) else { throw file.notFinite }
+    return Checkpoint(step: step, model: model, momentum: momentum, aggregate: aggregate)
+  }
+
+  func openTensors(at path: String) throws(RunDirectoryFailure) -> UntrustedFile {
+    do { return try open(path) } catch { throw RunDirectoryFailure(description: "cannot read \(path): \(error)") }
+  }
+
+  /// Identifies a checkpoint's node, run and format.
+  func metadata(of node: NodeID, step: Int, in topology: Topology) -> [String: String] {
+    ["node": "\(node)", "step": "\(step)", "seed": "\(topology.seed)", FileFormat.key: FileFormat.version]
+  }
+
+  /// Deletes the files of one kind, except those of `steps`. No other thread may be writing that kind.
+  func removeFiles(of file: NodeFile, _ node: NodeID, in topology: Topology, keeping steps: Set<Int>) {
+    for name in names(of: node) {
+      // A killed process may leave unfinished files, whose names are never used again.
+      let isUnfinished = name.hasSuffix(".new")
+      guard let (kind, step) = NodeFile.called(isUnfinished ? String(name.dropLast(4)) : name, in: topology),
+        kind.name == file.name, let step, isUnfinished || !steps.contains(step)
+      else { continue }
+      unlink("\(nodeDirectory(of: node))/\(name)")
+    }
+  }
+}

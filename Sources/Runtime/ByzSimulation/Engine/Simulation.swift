@@ -1,0 +1,499 @@
+import ByzAdversary
+import ByzAggregation
+import ByzNode
+import ByzProtocol
+import ByzRunStore
+import ByzTopology
+import ByzModels
+
+/// A complete run in one process, in virtual time. It drives the same state machines as real nodes over a simulated
+/// network, and checks invariants.
+///
+/// The topology determines everything: the same topology gives the same run, bit for bit.
+///
+/// ```swift
+/// let simulation = try Simulation(of: topology) { try GradientPlan.source(of: $0, in: topology) }
+/// let result = try simulation.run()
+/// for violation in result.violations { print(violation) }
+/// ```
+///
+/// This is a class because the compiler would copy a struct in some calls, once per message.
+public final class Simulation {
+  /// The result of a simulated run.
+  public struct Result: Sendable {
+    /// The violated invariants.
+    public let violations: [Violation]
+    /// Why the run has stalled without violating an invariant; nil unless it has.
+    public let excusedStall: StallExcuse?
+    /// The last step that each node reported.
+    public let steps: [NodeID: Int]
+    /// The digest of all events.
+    public let digest: String
+    /// The time of the last event.
+    public let end: VirtualTime
+    public let events: Int
+  }
+
+  /// Receives all events in order.
+  public typealias Observer = (TraceEvent) throws -> Void
+
+  enum SimulationEvent {
+    case event(Event, node: Int, incarnation: Int)
+    case timer(Timer, node: Int, incarnation: Int, generation: Int)
+    case gradient(Gradients.Promise, step: Int, draw: Int, node: Int, incarnation: Int, generation: Int)
+    case delivery(Delivery)
+    /// A link reconnects after a lossy cut.
+    case reconnection(of: Int, at: Int)
+    /// A node gets new links after a cut of all its links, like a restarted process.
+    case newLinks(of: Int)
+    case stop(Int)
+    case start(Int, hasDisk: Bool)
+    case outage(Int)
+  }
+
+  struct Delivery {
+    let envelope: Envelope
+    let sender: Int
+    /// The sender that the message claims. Links do not trust it.
+    let claimed: Int
+    let receiver: Int
+    let incarnation: Int
+  }
+
+  /// The state of a simulated node. It is a class so that reading one property does not copy the others.
+  final class Node {
+    enum Condition { case running, down, ended }
+
+    var machine: any Machine
+    var session: Session
+    var condition = Condition.running
+    var incarnation = 0
+    var honestAgainAt: Int?
+    var step = 0
+    var disk = Disk()
+    var diskLosses = 0
+    /// The step of the last saved checkpoint, if that may not have been synced to disk yet.
+    var unsyncedStep: Int?
+    /// Whether the node has sent a vector yet. In a signed run, a restarted node sends none at first.
+    var hasSentVector = false
+    /// Whether the run no longer waits for the node: it has reached the last step, left, stopped or ended.
+    var isSettled = false
+    var hasLeft = false
+    /// Whether the node crashed after announcing that it was done.
+    var hasCrashedLate = false
+
+    init(machine: any Machine, session: Session) {
+      self.machine = machine
+      self.session = session
+    }
+  }
+
+  let topology: Topology
+  let configuration: ProtocolConfiguration
+  let hooks: Hooks
+  let roster: Roster
+  let isHonest: [Bool]
+  let faultPlan: FaultPlan
+  /// The faulty workers whose attack reads the honest workers' momentums.
+  let informedNodes: [Int]
+  let observer: Observer?
+  var nodes: [Node] = []
+  var queue = EventQueue<SimulationEvent>()
+  var now = VirtualTime.start
+  var network: SimulatedNetwork
+  var links: LinkQueues<Message.Slot, SimulationEvent>
+  var checker: Checker
+  var recovery: RecoveryChecker
+  var digest = TraceDigest()
+  var lastProgress = VirtualTime.start
+  var areFaultyNodesSilent = false
+  var catchUps = 0
+  let quietTime: VirtualTime
+  let planEnd: VirtualTime
+  var fingerprints: Fingerprints
+  var signatures: IdealSignatures
+  /// Detects redundant messages. Nil if links are lossy, since nodes must then retransmit.
+  var duplicateDetector: DuplicateDetector?
+  /// Checks that equivocating nodes are convicted. Nil if messages may be lost or very late.
+  var equivocations: EquivocationChecker?
+  /// Checks the agreement on inputs. Nil unless it is enabled and votes arrive in time.
+  var agreement: AgreementChecker?
+  /// Checks that the final model is certified. Nil unless the run certifies it, is timely, and has no outage.
+  var certificates: CertificateChecker?
+  var outages = 0
+  var unfinishedNodes: Int
+  private var gradients: Gradients
+  private var events = 0
+  /// Whether to check the machines' own invariants, too. This is slow for many nodes.
+  package var checksInvariants = false
+  /// Whether to stop at the first safety violation. Otherwise, a broken protocol can take very long to end.
+  package var endsAtViolation = false
+
+  /// Prepares a run.
+  ///
+  /// - Parameters:
+  ///   - topology: the run, with its faults and the schedule of its network.
+  ///   - hooks: changes to all nodes, for tests of the checker.
+  ///   - observer: receives all events. If it throws an error, the run ends.
+  ///   - threads: the number of threads that compute gradients; 0 is fastest for small models.
+  ///   - gradients: returns the gradient source of a worker.
+  /// - Throws: errors of `gradients`, or of a program that sets the initial parameters.
+  package init(
+    of topology: Topology, hooks: Hooks = .identity, observer: Observer? = nil, threads: Int = 0,
+    gradients: (NodeID) throws -> any GradientSource
+  ) throws {
+    self.topology = topology
+    let training = topology.training
+    let needNorms = training.gradientClip != nil && training.weightDecay == 0 && training.localSteps == 1
+    self.gradients = Gradients(threads: threads, needNorms: needNorms)
+    self.observer = observer
+    var configuration = topology.protocolConfiguration
+    configuration.loop = topology.simulatedLoop
+    configuration.resources.distanceCache = DistanceCache()
+    configuration.resources.sharedModel = { [last = LastModel()] in last.shared($0) }
+    self.configuration = configuration
+    self.hooks = hooks
+    let roster = Roster(configuration.quorums)
+    self.roster = roster
+    let isHonest = roster.all.map { topology.faults[roster.id($0)] == nil }
+    self.isHonest = isHonest
+    let faultPlan = topology.faultPlan(channel: .omniscience)
+    self.faultPlan = faultPlan
+    informedNodes = roster.all.filter { faultPlan.usesHonestMomentums(roster.id($0)) }
+    network = SimulatedNetwork(
+      topology.schedule.scaled(forLocalSteps: training.localSteps), roster: roster, seed: topology.seed)
+    links = LinkQueues(nodes: roster.all.count, capacity: 2 * configuration.settings.retainedSteps)
+    checker = Checker(
+      configuration, isHonest: isHonest, initialParameters: try InitialModel(of: topology).parameters(),
+      holdsDelta: Self.holdsDelta(topology))
+    planEnd = Self.planEnd(topology.schedule, configuration.settings)
+    quietTime = Self.quietTime(network, configuration, after: planEnd)
+    recovery = RecoveryChecker(
+      configuration, isHonest: isHonest, settlingTime: Self.settlingTime(network, configuration), quietTime: quietTime,
+      planEnd: planEnd)
+    fingerprints = Fingerprints(nodes: roster.all.count)
+    signatures = IdealSignatures(isHonest: isHonest, roster: roster, signsGenerations: hooks.signsGenerations)
+    equivocations = Self.equivocations(topology, network, configuration)
+    agreement = AgreementChecker(topology, configuration, planEnd: planEnd)
+    certificates = CertificateChecker(topology)
+    if topology.schedule.keepsLinks {
+      duplicateDetector = DuplicateDetector(nodes: roster.all.count, retaining: configuration.settings.retainedSteps)
+    }
+    unfinishedNodes = isHonest.count { $0 }
+    for number in roster.all {
+      nodes.append(Node(machine: try newMachine(of: number, resuming: nil), session: newSession(of: number)))
+      if !roster.isServer(number) { self.gradients.add(try gradients(roster.id(number)), of: number) }
+    }
+  }
+
+  func newMachine(
+    of node: Int, resuming checkpoints: [Checkpoint]?, after previous: Node? = nil
+  ) throws -> any Machine {
+    var machineConfiguration = configuration
+    hooks.configure(&machineConfiguration)
+    let machine = try topology.machine(
+      of: roster.id(node), resuming: checkpoints, after: previous?.disk.promised, in: machineConfiguration,
+      faultPlan: faultPlan,
+      signing: signing(node, after: previous), initialParameters: InitialModel(of: topology).parameters)
+    return hooks.machine(machine, configuration.quorums, signatures.signer)
+  }
+
+  func newSession(of node: Int, in generation: Int = 0) -> Session {
+    var session = Session(
+      of: roster.id(node), in: configuration,
+      signingBy: configuration.areVectorsSigned ? signatures.signer : nil,
+      isHonest: isHonest[node] && hooks.hasHonestLinks)
+    session.enter(generation: generation)
+    return session
+  }
+
+  private func signing(_ node: Int, after previous: Node?) -> Signing? {
+    guard configuration.areVectorsSigned else { return nil }
+    let incarnation = Statement.Hash(SIMD4(UInt64(node), UInt64(previous?.diskLosses ?? 0), UInt64(outages), 1))
+    let disk = previous?.disk ?? Disk()
+    // The reservation interval is short, since a simulated step takes only a few milliseconds.
+    return Signing(
+      by: hooks.signer(signatures.signer), in: disk.promised?.generations.entered ?? 0, reserved: disk.reserved,
+      incarnation: incarnation, persistedStatements: disk.statements, proofs: disk.proofs,
+      reservingEvery: .milliseconds(50))
+  }
+
+  func checkpoint(of node: NodeID) -> Checkpoint? { nodes[roster.number(node)].machine.checkpoints.last }
+
+  func hasFinished(_ node: NodeID) -> Bool { nodes[roster.number(node)].step == configuration.training.steps }
+
+  /// The digest of all events so far, as hexadecimal digits.
+  public var traceDigest: String { digest.text }
+
+  /// The invariants that were violated so far.
+  public var violations: [Violation] { checker.violations }
+
+  /// Runs until every honest node has finished or the run has stalled.
+  ///
+  /// If a gradient source throws an error, its worker ends and the others continue.
+  ///
+  /// - Throws: errors of the observer.
+  public func run() throws -> Result {
+    for number in roster.all { queue.insert(.start(number, hasDisk: false), at: .start) }
+    schedulePlans()
+    // The last signatures are still in flight when the last node reaches the last step.
+    while unfinishedNodes > 0 || certificates?.uncertified.isEmpty == false, let (time, event) = queue.next() {
+      now = time
+      if isStalled { break }
+      events += 1
+      try handle(event)
+      if isCutShort { break }
+    }
+    let excuse = !isCutShort && unfinishedNodes > 0 ? excuseForStall : nil
+    if !isCutShort {
+      if unfinishedNodes > 0, excuse == nil { reportStall() }
+      reportUnconvicted()
+      if let flaw = agreement?.lastingDifference { checker.report(.agreement, nil, flaw) }
+      if let certificates, certificates.isPromised, let node = certificates.uncertified.first {
+        checker.report(.certificate, roster.number(node), "has no certificate for its final model")
+      }
+    }
+    let steps = Dictionary(uniqueKeysWithValues: roster.all.map { (roster.id($0), nodes[$0].step) })
+    return Result(
+      violations: violations, excusedStall: excuse, steps: steps, digest: traceDigest, end: now, events: events)
+  }
+
+  private var isCutShort: Bool { endsAtViolation && violations.contains { $0.invariant != .liveness } }
+
+  private func handle(_ event: SimulationEvent) throws {
+    switch event {
+    case .event(let event, let node, let incarnation):
+      guard nodes[node].incarnation == incarnation else { return }
+      try feed(event, to: node)
+    case .timer(let timer, let node, let incarnation, let generation):
+      guard nodes[node].incarnation == incarnation, nodes[node].session.generation == generation else { return }
+      try feed(.timer(timer), to: node)
+    case .gradient(let promise, let step, let draw, let node, let incarnation, let generation):
+      guard nodes[node].incarnation == incarnation, nodes[node].condition == .running,
+        nodes[node].session.generation == generation || configuration.kind.reusesGradients
+      else { return }
+      let sample: GradientSample
+      do { sample = try promise.wait() } catch {
+        try trace(.failed("the gradient of step \(step) failed: \(error)"), at: node)
+        return try end(node, .crashed)
+      }
+      let hasLeft = draw == 0 && (sample.hasLeft || step >= topology.schedule.leaves[roster.id(node)] ?? .max)
+      if hasLeft { agreement?.promptWorkers.remove(roster.id(node)) }
+      try feed(
+        hasLeft ? .left(step: step) : sample.event(step: step, draw: draw), to: node)
+    case .delivery(let delivery):
+      try deliver(delivery)
+    case .reconnection(let peer, let node):
+      guard !(nodes[peer].hasLeft && nodes[peer].condition == .ended) else { return }
+      nodes[node].session.reconnect(roster.id(peer))
+      try feed(.reconnected(roster.id(peer)), to: node)
+    case .newLinks(let node):
+      nodes[node].session = newSession(of: node, in: nodes[node].session.generation)
+    case .stop(let plan):
+      try stop(plan)
+    case .start(let node, let hasDisk):
+      try start(node, hasDisk: hasDisk)
+    case .outage(let plan):
+      try stopAll(plan)
+    }
+  }
+
+  private func deliver(_ delivery: Delivery) throws {
+    links.arrive(from: delivery.sender, at: delivery.receiver)
+    // When faulty nodes fall silent, their messages in flight are lost.
+    let isWithheld = areFaultyNodesSilent && !isHonest[delivery.sender]
+    guard nodes[delivery.receiver].incarnation == delivery.incarnation, !isWithheld,
+      nodes[delivery.receiver].condition == .running
+    else { return try lose(delivery) }
+    let envelope = delivery.envelope
+    let node = delivery.receiver
+    duplicateDetector?.arrive(envelope, from: delivery.sender, to: node)
+    let sender = roster.id(delivery.sender)
+    let claimed = roster.id(delivery.claimed)
+    let owner = hooks.authenticatesPeers ? sender : claimed
+    // If the link rejects a spoofed sender, the attacker resends the message under its own name, so the attempt costs
+    // it nothing.
+    let speaker = Session.sender(of: envelope.message, claiming: claimed, over: owner) ?? sender
+    guard case .success(let event) = nodes[node].session.receive(envelope, from: speaker) else {
+      return try lose(delivery)
+    }
+    if let statement = envelope.signed?.statement, isHonest[node], !isHonest[roster.number(statement.author)] {
+      equivocations?.received(statement, by: node, at: nodes[node].step)
+    }
+    let author = roster.number(envelope.message.author(sentBy: sender))
+    try feed(hooks.received(event), to: node, author: author)
+  }
+
+  /// Lets `node` handle `event`, and performs its actions.
+  ///
+  /// - Parameter author: the author of the event's vector, if it has one.
+  func feed(_ event: Event, to node: Int, author: Int? = nil) throws {
+    guard nodes[node].condition == .running else { return }
+    try trace(.event(event), at: node)
+    let actions = nodes[node].machine.handle(event, at: now.sinceStart)
+    if case .gradient(let step, draw: 0, _, _, _) = event { checker.computed(step, by: node) }
+    if case .received(.resumption(let vote), let sender, _) = event { recovery.received(vote, from: sender, by: node) }
+    if case .saved = event { recovery.follow(disk: nodes[node].disk.checkpoints.map(\.step), of: node, at: now) }
+    let isRejected = actions.contains(where: \.isRejection)
+    if case .received(let message, _, let signed) = event, case .vector(let kind, let step)? = message.subject,
+      let author, !isRejected
+    {
+      checker.accepted(kind, step: step, isWhole: message.vector != nil, from: author, by: node)
+      if let signed, isHonest[node], !isHonest[author] {
+        equivocations?.accepted(signed.statement, as: kind, by: node)
+      }
+    }
+    for action in actions where nodes[node].condition == .running {
+      checker.performed(action, fingerprint: fingerprints.of(action, by: node), by: node, at: now)
+      if let (invariant, flaw) = recovery.performed(action, by: node, at: now) {
+        checker.report(invariant, node, flaw)
+      }
+      if isHonest[node], let flaw = agreement?.performed(action, at: now) { checker.report(.agreement, node, flaw) }
+      if isHonest[node] { certificates?.performed(action, by: roster.id(node)) }
+      try perform(action, of: node)
+    }
+    if checksInvariants, isHonest[node], let flaw = nodes[node].machine.checkInvariants() {
+      checker.report(.state, node, flaw)
+    }
+    // The checker cannot see the progress of a node that is not yet allowed to sign.
+    if !configuration.areVectorsSigned || nodes[node].hasSentVector { checker.checkProgress(node, at: now) }
+  }
+
+  private func perform(_ action: Action, of node: Int) throws {
+    switch action {
+    case .send(let message, let receivers):
+      if let step = message.committedStep {
+        let next = SigningPosition(generation: nodes[node].session.generation, step: step + 1)
+        nodes[node].disk.signed = max(nodes[node].disk.signed, next)
+      }
+      try send(message, from: node, to: receivers)
+    case .forward(let message, let signed, let receivers):
+      try send(message, signed, from: node, to: receivers)
+    case .computeGradient(let step, let draw, let poison, let work, let parameters):
+      let promise = gradients.compute(
+        of: node, at: parameters, step: step, draw: draw, poison: poison, work: work)
+      guard let promise else { return }
+      // Only attackers do more than the full work. They are assumed to have the hardware for that.
+      let count = Double(topology.training.localSteps) * min(1, work?.share(of: configuration.work) ?? 1)
+      let each = topology.schedule.workerGradients[roster.id(node)] ?? topology.schedule.gradient
+      queue.insert(
+        .gradient(
+          promise, step: step, draw: draw, node: node, incarnation: nodes[node].incarnation,
+          generation: nodes[node].session.generation),
+        at: now + VirtualTime(milliseconds: count * each))
+    case .schedule(.fault(let number), let milliseconds):
+      insert(.timer(.fault(number)), for: node, afterMilliseconds: Double(milliseconds))
+    case .schedule(let timer, let milliseconds):
+      queue.insert(
+        .timer(timer, node: node, incarnation: nodes[node].incarnation, generation: nodes[node].session.generation),
+        at: now + VirtualTime(milliseconds: Double(milliseconds)))
+    case .report(let report):
+      try trace(.reported(report), at: node)
+      if case .adopted = report, isHonest[node] { catchUps += 1 }
+      if isHonest[node] { equivocations?.used(report, by: node) }
+      switch report {
+      case .counted, .inputs: return
+      default: break
+      }
+      // A worker reaches the last step only with the final model.
+      try advance(node, to: roster.isServer(node) ? report.step : min(report.step, configuration.training.steps - 1))
+    case .notify(let notice):
+      try handle(notice, of: node)
+    case .save(let checkpoint):
+      saveInBackground([checkpoint], of: node)
+      nodes[node].unsyncedStep = checkpoint.step < configuration.training.steps ? checkpoint.step : nil
+    case .warn(let warning):
+      try trace(.warned(warning), at: node)
+    case .promise(let state):
+      nodes[node].disk.promised = state
+    case .enter(let generation, let retained, let claimants):
+      try trace(.entered(generation: generation, claimants: claimants), at: node)
+      try enter(generation, saving: retained, by: node)
+    case .reserve(let position):
+      nodes[node].disk.reserved = position
+    case .persist(let statement):
+      nodes[node].disk.statements.append(statement)
+      let isOwn = isHonest[node] && statement.statement.author == roster.id(node)
+      if isOwn, statement.statement.isOfFinalModel, signatures.contradicts(statement) {
+        checker.report(.consistency, node, "signed two different final models in one generation")
+      }
+    case .convict(let evidence):
+      nodes[node].disk.proofs.append(evidence)
+      if isHonest[node] { equivocations?.convicted(evidence.author, at: now) }
+      try trace(.convicted(evidence), at: node)
+    case .reject(let sender, let reason):
+      try trace(.rejected(from: sender, reason), at: node)
+    case .diverge: try end(node, .diverged)
+    case .finish: try end(node, .finished)
+    case .crash: try end(node, .crashed)
+    // In the simulator, colluding nodes already know all momentums.
+    case .leak: break
+    // No receiver can decode the message.
+    case .garble(let message, let receivers, _):
+      try trace(.sent(message, to: receivers), at: node)
+      for receiver in receivers { try trace(.lost(message, to: receiver), at: node) }
+    }
+  }
+
+  private func handle(_ notice: Notice, of node: Int) throws {
+    try trace(.notified(notice), at: node)
+    switch notice {
+    case .finalModel: return try advance(node, to: configuration.training.steps)
+    case .stalled: return saveInBackground(nodes[node].machine.checkpoints, of: node)
+    case .left: nodes[node].hasLeft = true
+    case .stopped: break
+    }
+    // From now on, this node reports no signatures that could convict a peer.
+    if isHonest[node] { reportUnconvicted() }
+    settle(node)
+  }
+
+  /// Stops waiting for `node`.
+  func settle(_ node: Int) {
+    if isHonest[node], !nodes[node].isSettled { unfinishedNodes -= 1 }
+    nodes[node].isSettled = true
+  }
+
+  func insert(_ event: Event, for node: Int, afterMilliseconds delay: Double) {
+    queue.insert(
+      .event(event, node: node, incarnation: nodes[node].incarnation), at: now + VirtualTime(milliseconds: delay))
+  }
+
+  func end(_ node: Int, _ end: TraceEvent.End) throws {
+    // Messages to this node are lost from now on, so reports of equivocation may not arrive.
+    if isHonest[node] { reportUnconvicted() }
+    settle(node)
+    nodes[node].condition = .ended
+    agreement?.promptWorkers.remove(roster.id(node))
+    if end != .finished { checker.lose(node) }
+    try trace(.ended(end), at: node)
+  }
+
+  /// Reports equivocating nodes that were not convicted in time. Later calls report nothing.
+  func reportUnconvicted() {
+    checker.now = now
+    for node in equivocations?.unconvicted(at: now) ?? [] {
+      checker.report(
+        .accountability, nil, "\(node) sent two honest nodes different vectors and was not convicted in time")
+    }
+    equivocations = nil
+  }
+
+  func trace(_ what: TraceEvent.What, at node: Int) throws {
+    digest.add(now.microseconds)
+    digest.add(node)
+    digest.add(what)
+    try observer?(TraceEvent(time: now, node: roster.id(node), what: what))
+  }
+}
+
+extension Report {
+  var step: Int {
+    switch self {
+    case .updated(let step, _, _, _, _), .adopted(let step, _, _), .resumed(let step, _): step
+    case .estimated(let step, _, _, _, _), .forged(let step, _, _): step + 1
+    case .rejected(let step, _, _), .nonFinite(let step), .counted(let step, _): step
+    case .inputs(let step, _): step
+    }
+  }
+}

@@ -1,0 +1,341 @@
+import ByzMetrics
+import ByzNode
+import ByzNumerics
+import ByzProtocol
+import ByzPythonBridge
+import ByzRunStore
+import ByzReport
+import ByzSystem
+import ByzText
+import ByzTopology
+import ByzTransport
+import ByzModels
+import Foundation
+
+/// Runs a topology in this process under virtual time. It writes the same run directory and summary as a launcher.
+public final class SimulatedRun {
+  private let topology: Topology
+  private let directory: RunDirectory
+  private let display: Display
+  private var records: [NodeID: NodeRecord] = [:]
+  private var traffic: [NodeID: TrafficCounters] = [:]
+  private var hasStarted: Set<NodeID> = []
+  private var ends: [NodeID: TraceEvent.End] = [:]
+  /// The last notice of each node, until it continues.
+  private var notices: [NodeID: Notice] = [:]
+  /// The errors that have ended nodes.
+  private var failures: [NodeID: String] = [:]
+  private var progress: RunProgress
+  private var now = VirtualTime.start
+  private let common = CommonExamples()
+  /// By the data directory of a server (nil for the common data), followed by its own arguments.
+  private var evaluators: [[String?]: any Evaluator] = [:]
+  private var failedEvaluators: Set<NodeID> = []
+  /// The last evaluation on each data set. Honest servers often have equal models.
+  private var lastEvaluated: [[String?]: (parameters: Vector, result: Evaluation)] = [:]
+  /// Written at the end, since a simulation cannot be resumed after a crash.
+  private var best: [NodeID: BestModels] = [:]
+  private var validated: [NodeID: ValidatedModel] = [:]
+  private var noise: HonestNoise
+  private var proofs: [NodeID: [(holder: NodeID, evidence: Evidence)]] = [:]
+  private let interruption = Interruption()
+  private var sources: [(node: NodeID, source: any GradientSource)] = []
+
+  /// Ends the run after an interruption, or when it cannot complete.
+  private struct Stop: Error {}
+
+  /// - Throws: if the run directory cannot be written.
+  public init(_ topology: Topology, directory: RunDirectory, display: Display) throws {
+    self.topology = topology
+    self.directory = directory
+    self.display = display
+    progress = RunProgress(of: topology, in: directory)
+    noise = HonestNoise(in: topology)
+    for node in topology.quorums.nodeIDs {
+      let clock = NodeClock.virtual { [unowned self] in now.seconds }
+      records[node] = try NodeRecord(of: node, in: topology, directory: directory, clock: clock)
+      best[node] = BestModels(of: node, in: topology, directory: directory)
+    }
+    try directory.write(topology)
+  }
+
+  /// Runs to the end and writes the run's summary.
+  ///
+  /// - Parameter trace: receives all events.
+  /// - Throws: errors of the disk or the data.
+  public func run(trace: ((TraceEvent) throws -> Void)? = nil) throws -> RunSummary {
+    defer { interruption.cancel() }
+    let start = ContinuousClock.now
+    let simulation = try Simulation(
+      of: topology.with { $0.rule = AggregateCache(of: topology.rule) },
+      observer: { [unowned self] event in
+        try trace?(event)
+        try note(event)
+      }, threads: threads,
+      gradients: { [unowned self] node in
+        let source = try makeSource(of: node)
+        sources.append((node, source))
+        return ObservedSource(source: source) { step, model, sample in
+          self.records[node]?.note(detailsOf: sample)
+          if let epsilon = sample.epsilon { self.records[node]?.note(epsilon: epsilon, step: step) }
+          guard let result = sample.validation else { return }
+          self.records[node]?.note(validation: result, step: step)
+          self.validated[node] = ValidatedModel(result, of: model, step: step)
+        }
+      })
+    let initial = try InitialModel(of: topology).parameters()
+    for server in topology.quorums.serverIDs { records[server]?.watchModel(from: initial) }
+    for record in records.values { record.noteReadiness() }
+    do {
+      _ = try simulation.run()
+      endPrograms()
+    } catch is Stop {}
+    // Nodes that ended early violate `survival`, but the summary already covers them.
+    let violations = simulation.violations.filter { $0.invariant != .survival }.map(\.description)
+    display.finish()
+    for (node, record) in records {
+      try finish(
+        record, of: node, hasFinished: simulation.hasFinished(node), checkpoint: simulation.checkpoint(of: node))
+    }
+    for models in best.values {
+      do { try models.write() } catch { display.show("warning: \(error)") }
+    }
+    return try directory.summarize(
+      topology, launchedAt: 0, violations: violations, traceDigest: simulation.traceDigest,
+      realSeconds: (ContinuousClock.now - start) / .seconds(1), convicted: convicted)
+  }
+
+  /// A worker that cannot start its program or load its data ends at its first gradient.
+  private func makeSource(of worker: NodeID) throws -> any GradientSource {
+    // All workers would print the same lines to one terminal.
+    let output = try directory.makeOutput(of: worker, in: topology, hasOwnLog: topology.quorums.workers.count > 1)
+    do { return try GradientPlan.source(of: worker, in: topology, sharing: common, output: output) } catch {
+      try tolerate(error, of: worker)
+      return FailedSource(error: error)
+    }
+  }
+
+  /// Notes an error in the program or the data of `node`, and throws it if too many nodes have had one.
+  private func tolerate(_ error: any Error, of node: NodeID) throws {
+    failures[node] = "\(error)"
+    if !topology.tolerance(of: failures.keys).mayCrash { throw error }
+  }
+
+  /// Hands the final model to the workers' sources, and lets scripts end: they may still save their models.
+  private func endPrograms() {
+    for (node, source) in sources where !interruption.isRaised && ends[node] ?? .finished == .finished {
+      do {
+        if case .finalModel(let parameters, _) = notices[node] { try finish(source, of: node, with: parameters) }
+        try source.awaitEnd { interruption.isRaised }
+        records[node]?.note(warnings: source.finalWarnings)
+      } catch {
+        ends[node] = .crashed
+        failures[node] = "after its training loop: \(error)"
+        display.show("\(node) failed after its training loop: \("\(error)".sanitized)")
+      }
+    }
+  }
+
+  private func finish(_ source: any GradientSource, of worker: NodeID, with model: Vector) throws {
+    let result = try source.finish(with: model)
+    if let result { records[worker]?.note(validation: result, step: topology.training.steps) }
+    // A simulation can have hundreds of workers, and its directory has the models of all servers.
+    guard result != nil || topology.nodes[worker]?.resolvedSite != nil else { return }
+    do { try directory.write(finalModel: model, of: worker, in: topology) } catch { display.show("warning: \(error)") }
+  }
+
+  private var convicted: [Conviction] {
+    proofs.sorted { $0.key < $1.key }.compactMap { _, proofs in
+      Conviction(proofs[0].evidence, provenTo: proofs.map(\.holder).sorted())
+    }
+  }
+
+  /// Threads pay off above some ten thousand multiplications. Python programs compute one gradient at a time.
+  private var threads: Int {
+    // Validations are recorded where they are computed, and records belong to this thread.
+    if let network = topology.model as? NeuralNetwork, network.validation > 0 { return 0 }
+    let isLarge = topology.model.dimension * topology.training.batch >= 100_000
+    return isLarge && topology.model.python == nil ? ProcessInfo.processInfo.activeProcessorCount : 0
+  }
+
+  private func nodeOutcome(of node: NodeID) -> NodeOutcome.State {
+    switch (ends[node], notices[node]) {
+    case (.crashed, _), (.silenced, _): .lost(failures[node])
+    case (.diverged, _): .diverged(NodeOutcome.divergence(of: node.role, at: records[node]?.step ?? 0))
+    case (_, .left): .left(notices[node]?.description)
+    // Nothing ends a stall in a simulation.
+    case (_, .stopped), (_, .stalled): .stopped(notices[node]?.description)
+    case (.finished, _): .completed
+    case (nil, _): .running
+    }
+  }
+
+  /// Ends the run if it cannot complete without `node`. Otherwise shows why an honest node ended.
+  private func judge(_ node: NodeID) throws {
+    let nodeOutcomes = Dictionary(
+      uniqueKeysWithValues: topology.quorums.nodeIDs.map {
+        ($0, NodeOutcome(nodeOutcome(of: $0), hasFailed: failures[$0] != nil))
+      })
+    if [.diverged, .failed].contains(RunResult(nodeOutcomes, in: topology).outcome) { throw Stop() }
+    if topology.faults[node] == nil, let reason = nodeOutcomes[node]?.reason {
+      display.show(
+        "\(node) ended at step \(records[node]?.step ?? 0): \(reason.sanitized(atMost: NodeOutcome.maxReasonLength))")
+    }
+  }
+
+  private func finish(
+    _ record: NodeRecord, of node: NodeID, hasFinished: Bool, checkpoint: Checkpoint?
+  ) throws {
+    let (outcome, reason): (Outcome, String?)
+    switch nodeOutcome(of: node) {
+    case .lost(nil): return
+    case .lost(let failure):
+      outcome = .failed
+      reason = failure
+    case .diverged(let divergence):
+      outcome = .diverged
+      reason = divergence
+    case .completed:
+      outcome = .completed
+      reason = nil
+    case .left(let why):
+      outcome = .left
+      reason = why
+    case .stopped(let why):
+      outcome = .stopped
+      reason = why
+    // The run ends with the honest nodes. Others may not have finished.
+    case .running, .interrupted:
+      outcome = hasFinished ? .completed : .interrupted
+      reason = nil
+    }
+    _ = try record.finish(
+      outcome, reason: reason, traffic: traffic[node] ?? TrafficCounters(),
+      checkpoints: checkpoint.map { [$0] } ?? [])
+  }
+}
+
+// MARK: - Events
+
+extension SimulatedRun {
+  private func note(_ event: TraceEvent) throws {
+    if interruption.isRaised { throw Stop() }
+    if let failure = CustomFunctions.shared.failure { throw failure }
+    now = event.time
+    let node = event.node
+    noise.note(event)
+    switch event.what {
+    case .sent(let message, let receivers):
+      for _ in receivers { traffic[node, default: TrafficCounters()].countSent(message) }
+    case .rejected(let sender, let reason):
+      traffic[node, default: TrafficCounters()].countDropped(from: sender, reason.rawValue)
+    case .reported(let report):
+      if case .stalled = notices[node] { notices[node] = nil }
+      records[node]?.note(withExactNoise(report), traffic: { traffic[node] })
+      try evaluate(report, of: node)
+      if let trusted = validated[node].take(ifTrustedBy: report) {
+        best[node]?.note(trusted.result, of: trusted.model, step: trusted.step)
+      }
+      if !display.isQuiet { progress.show(on: display) }
+    case .notified(let notice):
+      notices[node] = notice
+      if case .finalModel = notice { records[node]?.noteFinalModel() }
+      if case .left = notice { display.show("\(node) \(notice)") }
+    case .failed(let reason):
+      failures[node] = reason
+    case .ended(let end):
+      ends[node] = end
+      if end != .finished { try judge(node) }
+    case .event(.start):
+      ends[node] = nil
+      validated[node] = nil
+      notices[node] = nil
+      // The record has noted the first start itself.
+      if !hasStarted.insert(node).inserted {
+        records[node]?.noteRestart(after: traffic[node] ?? TrafficCounters())
+        traffic[node]?.sent = [:]
+      }
+    case .convicted(let evidence):
+      if topology.faults[node] == nil { proofs[evidence.author, default: []].append((node, evidence)) }
+    case .warned(let warning):
+      if topology.faults[node] == nil { display.show("warning: \(node) \(warning)") }
+    case .entered(let generation, let claimants):
+      records[node]?.note(generation: generation, claimants: claimants)
+      validated[node] = nil
+      if case .finalModel = notices[node] { break }
+      notices[node] = nil
+    case .stopped, .event, .lost:
+      break
+    }
+  }
+
+  private func withExactNoise(_ report: Report) -> Report {
+    guard case .updated(let step, let parameters, let contributors, let selected, var sample?) = report else {
+      return report
+    }
+    sample.exactNoise = noise.values(of: step)
+    return .updated(step: step, parameters: parameters, contributors: contributors, selected: selected, sample: sample)
+  }
+
+  private func evaluate(_ report: Report, of server: NodeID) throws {
+    switch report {
+    case .updated(let step, let parameters, _, _, _), .adopted(let step, let parameters, _),
+      .resumed(let step, let parameters):
+      if let record = records[server], let initial = record.takeInitialModel() {
+        record.note(initial: try evaluation(of: initial, by: server))
+      }
+      guard topology.training.evaluates(after: step) else { return }
+      let result = try evaluation(of: parameters, by: server)
+      records[server]?.note(result, step: step)
+      best[server]?.note(result, of: parameters, step: step)
+    case .estimated, .rejected, .forged, .nonFinite, .counted, .inputs:
+      break
+    }
+  }
+
+  /// - Throws: once more than f servers have failed in an evaluation, since a simulation exists for its metrics.
+  private func evaluation(of parameters: Vector, by server: NodeID) throws -> Evaluation {
+    do { return try measure(parameters, at: server) } catch {
+      failedEvaluators.insert(server)
+      if !topology.weakQuorums(in: failedEvaluators).isEmpty { throw error }
+      return Evaluation(failedWith: error)
+    }
+  }
+
+  private func measure(_ parameters: Vector, at server: NodeID) throws -> Evaluation {
+    guard topology.hasData(server) else { return Evaluation(loss: .nan) }
+    let data = [topology.nodes[server]?.dataPath] + (topology.nodes[server]?.program.arguments ?? [])
+    if let last = lastEvaluated[data], last.parameters == parameters { return last.result }
+    let run = WorkloadRun(of: server, in: topology, sharing: common)
+    let evaluator = try evaluators[data] ?? topology.model(of: server).evaluator(in: run)
+    evaluators[data] = evaluator
+    let result = try evaluator.evaluate(parameters)
+    lastEvaluated[data] = (parameters, result)
+    return result
+  }
+}
+
+/// A worker's gradients. Reports each with its step and its model.
+private struct ObservedSource: GradientSource {
+  let source: any GradientSource
+  let note: (Int, Vector, GradientSample) -> Void
+
+  func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
+    -> GradientSample
+  {
+    let sample = try source.gradient(at: parameters, step: step, draw: draw, poison: poison, work: work)
+    note(step, parameters, sample)
+    return sample
+  }
+}
+
+/// Stands for a source that could not be made.
+private struct FailedSource: GradientSource {
+  let error: any Error
+
+  func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
+    -> GradientSample
+  {
+    throw error
+  }
+}

@@ -1,0 +1,54 @@
+import ByzSchema
+import ByzProtocol
+
+/// A field's value from the command line or a grid, applied to the tree before all checks.
+struct Assignment: Sendable {
+  let path: [String]
+  let value: Tree
+}
+
+extension Assignment {
+  private static let maxPathDepth = 8
+
+  /// Parses an argument of `--set`, `FIELD=VALUE`. The value is YAML.
+  init(option assignment: String) throws(TopologyError) {
+    let origin = Origin.option("--set", assignment)
+    let parts = assignment.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+    guard parts.count == 2, let path = Assignment.path(spelled: parts[0]) else {
+      throw origin.error("expected FIELD=VALUE, as in --set training.steps=200")
+    }
+    let nothing = Tree(content: .scalar("", isPlain: true), origin: origin)
+    self.init(path: path, value: try Tree.parse(String(parts[1]), origin: { _ in origin }) ?? nothing)
+  }
+
+  /// Parses an argument of `--fault`, `NODE=FAULT`. It replaces the node's fault in the file.
+  init(fault assignment: String) throws(TopologyError) {
+    let origin = Origin.option("--fault", assignment)
+    let parts = assignment.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+    guard parts.count == 2, !parts[0].isEmpty, !parts[1].isEmpty else {
+      throw origin.error("expected NODE=FAULT, as in --fault worker-3=little-is-enough or server-1=reversed:scale=100")
+    }
+    let value = Tree(content: .scalar(parts[1], isPlain: false), origin: origin)
+    self.init(path: [TopologyKey.faults.rawValue, parts[0]], value: value)
+  }
+
+  /// Splits `text` at dots; nil if it is no valid path.
+  static func path(spelled text: Substring) -> [String]? {
+    let path = text.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
+    return path.contains("") || path.count > maxPathDepth ? nil : path
+  }
+
+  func apply(to tree: inout Tree) throws(TopologyError) { try tree.set(path[...], to: value) }
+
+  /// Whether this assignment overwrites `earlier` completely.
+  func replaces(_ earlier: Assignment) -> Bool {
+    if earlier.path.starts(with: path) { return true }
+    guard let nodes = faultyNodes, let others = earlier.faultyNodes else { return false }
+    return nodes.isSuperset(of: others)
+  }
+
+  private var faultyNodes: Set<NodeID>? {
+    guard path.count == 2, path[0] == TopologyKey.faults.rawValue else { return nil }
+    return FaultValues.nodes(called: path[1]).map(Set.init)
+  }
+}

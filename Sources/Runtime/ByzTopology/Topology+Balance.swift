@@ -1,0 +1,57 @@
+import ByzProtocol
+import ByzPythonBridge
+import ByzModels
+
+/// The settings that make the updates of different sites alike.
+extension Topology {
+  private static let nonIIDDataGuide = "Documentation/guides/non-iid-data.md"
+
+  /// The field of `training` that makes workers draw their examples by class.
+  var balanceKey: String { training.publicExamples == nil ? "balance" : "public_examples" }
+
+  /// Why this run cannot have that field, as a sentence; nil if it can.
+  var balanceProblem: String? { (training.balance == .classes ? balanceObstacle : nil) ?? publicExamplesObstacle }
+
+  /// What `training.examples_per_round` costs a site, as a sentence; nil without that field.
+  package var equalWorkCaveat: String? {
+    training.examplesPerRound.map { examples in
+      "training.examples_per_round lets a site with at most \(examples / 2) examples train 2 to "
+        + "\(TrainingParameters.maxTrainCalls) times in a round; if the app adds noise for privacy, each time spends "
+        + "its budget again"
+    }
+  }
+
+  /// How the workers divide a data set.
+  package var partition: DataPartition { model.python?.partition ?? (model as? NeuralNetwork)?.partition ?? .equal }
+
+  /// For an app, that is known before it has described itself.
+  private var drawsOwnBatches: Bool { isFlowerApp || model.loop.drawsOwnBatches }
+
+  private var balanceObstacle: String? {
+    if model is AnalyticProblem { return "needs examples with classes, and model.analytic has none; leave it out" }
+    if training.privacy != nil {
+      return "cannot be combined with training.privacy: examples of rare classes would be drawn more often than "
+        + "epsilon assumes; leave out one of the two"
+    }
+    guard drawsOwnBatches else { return nil }
+    return "\(isFlowerApp ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, and "
+      + (training.publicExamples == nil ? "" : "let it add them to its data, and ")
+      + "give its DataLoader a WeightedRandomSampler, as \(Self.nonIIDDataGuide) shows"
+  }
+
+  private var publicExamplesObstacle: String? {
+    guard let examples = training.publicExamples else { return nil }
+    if training.balance == .none { return "would hardly ever be drawn with 'balance: none'; leave that out" }
+    let classes = (model as? NeuralNetwork)?.classes
+    switch examples {
+    case .file:
+      return classes == nil ? nil : "a built-in network draws them from its training set; give a number, such as 100"
+    case .drawn where partition.kind == .own:
+      return "a number needs one training set for all workers, and with data.partition: own each has another; name a "
+        + "file that public= of byzsgd.train reads, as \(Self.nonIIDDataGuide) shows"
+    case .drawn(let count):
+      guard let classes, count < classes else { return nil }
+      return "must be at least \(classes), one for each class, not \(count)"
+    }
+  }
+}

@@ -1,0 +1,82 @@
+import ByzAggregation
+import ByzSchema
+import ByzProtocol
+import ByzSystem
+import ByzText
+import CSodium
+import Foundation
+
+package func sha256(of text: String) -> [UInt8] { sha256(of: Array(text.utf8)) }
+
+package func sha256(of bytes: [UInt8]) -> [UInt8] {
+  var hash = [UInt8](repeating: 0, count: Int(crypto_hash_sha256_BYTES))
+  // libsodium's function always returns 0.
+  _ = crypto_hash_sha256(&hash, bytes, UInt64(bytes.count))
+  return hash
+}
+
+/// The SHA-256 of a file of any size. `path` may be a link.
+package func sha256(ofFileAt path: String) throws(Failure) -> [UInt8] {
+  var state = crypto_hash_sha256_state()
+  crypto_hash_sha256_init(&state)
+  do {
+    let file = try UntrustedFile(realPath(path))
+    let pieceBytes = 1 << 20
+    for offset in stride(from: 0, to: file.size, by: pieceBytes) {
+      let piece = Array(try file.part(from: offset, atMost: pieceBytes))
+      crypto_hash_sha256_update(&state, piece, UInt64(piece.count))
+    }
+  } catch {
+    throw Failure(description: "cannot read \(path.sanitized): \(error)")
+  }
+  var hash = [UInt8](repeating: 0, count: Int(crypto_hash_sha256_BYTES))
+  crypto_hash_sha256_final(&state, &hash)
+  return hash
+}
+
+extension Topology {
+  /// Raise it whenever the same file gets another digest or other terms, as with a new shared field or default.
+  public static let formatVersion = 4
+
+  /// The SHA-256 of everything that all nodes of a run must agree on. Nodes with different digests cannot train
+  /// together.
+  ///
+  /// It covers the version of this format, the run's id, the seed, the workload, the protocol, the shared fields, the
+  /// rule, the ids of the nodes of each role with its bound and quorum, and the public keys if links are protected.
+  ///
+  /// It does not cover what may differ between nodes: the run's name, paths, the contents of data files, addresses,
+  /// faults, timeouts and the interval of evaluations.
+  public var digest: [UInt8] { sha256(of: digestInput) }
+
+  /// The digest in hexadecimal.
+  public var digestText: String { digest.hexadecimal }
+
+  /// The rule with only the file name of a Python function, since its directory may differ between hosts.
+  var portableRule: AggregationSpecification {
+    AggregationSpecification(
+      rule: aggregation.rule.movingCode { CodeFile.name(of: $0) }, preAggregations: aggregation.preAggregations)
+  }
+
+  /// The text that `digest` hashes: a line for each value. Numbers have the fewest digits that restore the same bits,
+  /// on every platform.
+  var digestInput: String {
+    var lines =
+      ["byzsgd topology \(Self.formatVersion)", "run id '\(runID ?? "")'", "seed \(seed)"] + model.digestInput
+    lines.append("protocol \(protocolKind)")
+    if initialModel != nil { lines.append("initial model") }
+    lines += TrainingParameters.fields.digestLines(of: training) + ["aggregation \(portableRule)"]
+    lines += ["servers \(quorums.servers.digestInput)", "workers \(quorums.workers.digestInput)"]
+    lines += ProtocolSettings.fields.digestLines(of: settings)
+    if agreesOnInputs { lines.append("delta ms \(settings.deltaMilliseconds)") }
+    lines += ProtocolSettings.checkpointFields.digestLines(of: settings).map { "checkpoint \($0)" }
+    lines += publicKeys.sorted { $0.key < $1.key }.map { "key \($0.key) \($0.value)" }
+    return lines.map { "\($0)\n" }.joined()
+  }
+}
+
+extension Group {
+  fileprivate var digestInput: String {
+    let ids = hasGaps ? " ids \(indices.map(String.init).joined(separator: " "))" : ""
+    return "\(count) \(byzantine) \(quorum)\(ids)"
+  }
+}

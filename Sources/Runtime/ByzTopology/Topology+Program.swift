@@ -1,0 +1,115 @@
+import ByzAggregation
+import ByzProtocol
+import ByzPythonBridge
+import ByzText
+import ByzModels
+
+/// How the nodes start a Python program.
+extension Topology {
+  /// The arguments and the number of processes of the program of `node`.
+  ///
+  /// - Parameter node: nil for a process that belongs to no node, such as the one that describes the model.
+  package func programOptions(of node: NodeID?) -> ProgramOptions {
+    guard let model = model.python else { return ProgramOptions() }
+    let client = isFlowerApp ? flowerClient(of: node) : nil
+    let candidates = [node, client].compactMap { $0.flatMap { nodes[$0]?.program } }
+    let own = candidates.first { $0 != ProgramOptions() } ?? ProgramOptions()
+    let stated = node?.role == .worker ? own.processes ?? model.options.processes : nil
+    // A script for torchrun needs a process group even if it is the only rank.
+    var options = ProgramOptions(
+      arguments: model.options.allArguments + own.allArguments + model.lastArguments,
+      processes: stated ?? (fieldOfProcesses == nil ? nil : 1), initialModel: initialModel)
+    if hasWorkspace {
+      let hasCommonData = model.dataPath != model.source.directory
+      let data = [node, hasCommonData ? nil : client].compactMap { $0.flatMap { nodes[$0]?.dataPath } }.first
+      let momentum = training.momentum.flatMap {
+        $0.location == .server && $0.form == .classical ? $0.coefficient : nil
+      }
+      let app = client.map {
+        FlowerContext(
+          scripts: model.source.scripts, workers: quorums.workers.indexLimit, worker: $0.index,
+          randomStream: $0 == node ? $0.index : 0, serverMomentum: momentum ?? 0, isWeighted: rule.isWeighted)
+      }
+      let path = node.map(hasData) == false ? nil : data ?? model.dataPath
+      options.workspace = Workspace(data: path, maxMegabytes: launch.maxMegabytes, app: app)
+    }
+    return options
+  }
+
+  /// How long the program of `node` may take for a step or an evaluation; nil for no limit.
+  func stepLimitMilliseconds(of node: NodeID) -> Int? {
+    nodes[node]?.program.stepLimitMilliseconds ?? model.python?.options.stepLimitMilliseconds
+  }
+
+  var hasStepLimit: Bool { quorums.workerIDs.contains { stepLimitMilliseconds(of: $0) != nil } }
+
+  /// The worker whose client `node` makes. A server may need one of its own site for the initial model.
+  private func flowerClient(of node: NodeID?) -> NodeID? {
+    if node?.role == .worker { return node }
+    let site = node.flatMap { nodes[$0]?.resolvedSite }
+    return quorums.workerIDs.first { site != nil && nodes[$0]?.resolvedSite == site } ?? quorums.workerIDs.first
+  }
+
+  /// The commands of a Flower app's scripts, a line each.
+  var scriptLines: [String] { (model.python?.source.scripts?.yaml ?? []).map { "model.\($0)" } }
+
+  /// Whether the model is that of a Flower app.
+  package var isFlowerApp: Bool { model.python?.isFlowerApp == true }
+
+  /// Whether each process of the program has a working directory of its own.
+  package var hasWorkspace: Bool { isFlowerApp || model.python != nil && Confinement.current != nil }
+
+  /// The model as `node` runs it. Nodes without options of their own use the process of `model`.
+  package func model(of node: NodeID?) -> any Workload {
+    model.python?.started(with: programOptions(of: node)) ?? model
+  }
+
+  /// A field that states a number of processes; nil if none does.
+  private var fieldOfProcesses: String? {
+    if model.python?.options.processes != nil { return "model.processes" }
+    return nodes.filter { $0.value.program.processes != nil }.keys.min().map { "the field processes of \($0)" }
+  }
+
+  /// Why `training.best_by` can have no effect, as a sentence; nil if it can, or if the program has not been started.
+  var bestMetricProblem: String? {
+    let isPrivate = training.privacy != nil
+    // With arguments of its own, a node may have data that this process does not know of.
+    guard training.bestBy != .loss, nodes.values.allSatisfy(\.program.arguments.isEmpty),
+      model.python?.measuresNothing(isPrivate: isPrivate) == true
+    else { return nil }
+    let remedy = isPrivate ? "test=, since private workers do not validate during a run" : "test= or validate="
+    return "training.best_by: the program has no data to judge a model by; leave the field out, or give it \(remedy)"
+  }
+
+  /// Why the described program cannot run with this topology, as a sentence; nil if it can.
+  package var programProblem: String? {
+    guard isDescribed else { return nil }
+    if let field = fieldOfProcesses, !model.loop.permitsRanks {
+      return "\(field): only a program that calls byzsgd.join can have several; leave it out"
+    }
+    guard model.loop.mayEndEarly, !knowsSteps else { return nil }
+    if isFlowerApp {
+      return "training.steps: missing; write the app's number of rounds, which byzsgd describe TOPOLOGY prints"
+    }
+    return "training.steps: missing; a program that calls byzsgd.join runs as long as the topology says. "
+      + "byzsgd describe TOPOLOGY prints the value that equals the script alone"
+  }
+
+  /// The arguments that the program gets at `nodes`, a line for each different list; empty if there are none.
+  ///
+  /// Arguments steer code that the user trusts, so they are shown wherever that code is.
+  ///
+  /// - Parameter nodes: empty for a process that belongs to no node.
+  package func argumentLines(of nodes: [NodeID]) -> [String] {
+    let shared = model.python.map { $0.options.allArguments + $0.lastArguments } ?? []
+    let common = nodes.isEmpty ? programOptions(of: nil).arguments : shared
+    let own = nodes.filter { programOptions(of: $0).arguments != shared }
+    func text(_ arguments: [String]) -> String {
+      arguments.map { $0.shellQuoted.sanitized(atMost: .max) }.joined(separator: " ")
+    }
+    let isCommonUsed = !common.isEmpty && (nodes.isEmpty || own.count < nodes.count)
+    let scripts = scriptLines.map { "the app runs \($0.sanitized(atMost: .max))" }
+    return scripts + (isCommonUsed ? ["the program gets the arguments \(text(common))"] : [])
+      + own.map { "the program of \($0) gets the arguments \(text(programOptions(of: $0).arguments))" }
+  }
+}

@@ -1,0 +1,91 @@
+import ByzSchema
+import ByzProtocol
+import ByzPythonBridge
+import ByzSystem
+import ByzText
+import ByzModels
+
+extension Topology {
+  /// The nodes of `site`, or of only one of its hosts if it has the form `SITE/HOST`; all if it is nil.
+  ///
+  /// - Throws: if it has none.
+  package func nodes(ofSite site: String?) throws(Failure) -> [NodeID] {
+    let own = quorums.nodeIDs.filter { site == nil || nodes[$0]?.resolvedSite == site || hostName(of: $0) == site }
+    guard own.isEmpty else { return own }
+    let known = hostNames(of: quorums.nodeIDs).map { $0.shown() }.joined(separator: ", ")
+    throw Failure(description: "--site \(site?.shown() ?? ""): no node has this site or host; there are: \(known)")
+  }
+
+  /// The values of `--site` for the hosts of `some` nodes: `SITE`, or `SITE/HOST` if that site names several hosts.
+  package func hostNames(of some: [NodeID]) -> [String] {
+    sites.flatMap { site in
+      let hasSeveral = Set(site.nodes.map { nodes[$0]?.host }).count > 1
+      return Set(site.nodes.filter(some.contains).map { hasSeveral ? hostName(of: $0) : site.name }).sorted()
+    }
+  }
+
+  private func hostName(of node: NodeID) -> String {
+    let site = nodes[node]?.resolvedSite ?? ""
+    return "\(site)/\(nodes[node]?.resolvedHost ?? site)"
+  }
+
+  /// Whether there are several sites, or any node has a site, a host, or an address that other hosts can reach.
+  package var namesOtherHosts: Bool {
+    sites.count > 1
+      || nodes.values.contains { $0.site != nil || $0.host != nil || $0.address.map(AddressSyntax.isLocal) == false }
+  }
+
+  /// What to do for the operator of a worker that hears from too few servers. It cannot know whether they have ended.
+  package static let adviceAfterMissedEnd =
+    "if the other sites have completed the run, stop your nodes, ask any partner for the exported model, "
+    + "and check that file with byzsgd verify"
+
+  /// The data directory of the nodes that have none of their own; nil for a model without data.
+  package var commonDataPath: String? { model.python?.dataPath ?? (model as? NeuralNetwork)?.dataPath }
+
+  package func hasData(_ node: NodeID) -> Bool { nodes[node]?.hasNoData != true }
+
+  /// The data directories in which the user's program reads for `own` nodes; none for a built-in model.
+  package func programData(of own: [NodeID]) -> [String] {
+    model.python.map { model in Set(own.filter(hasData).map { nodes[$0]?.dataPath ?? model.dataPath }).sorted() } ?? []
+  }
+
+  /// The fields of `own` nodes that no compared value covers. A proposer can set them in one site's copy alone.
+  package func ownChoices(of own: [NodeID]) -> String {
+    let lines = own.map { id in
+      let node = nodes[id] ?? NodePlacement()
+      var fields = ["data \((node.hasNoData ? nil : node.dataPath ?? commonDataPath) ?? NodePlacement.noData)"]
+      if id.role == .server { fields.append("bind \(node.bind ?? node.address ?? "none")") }
+      fields.append("proxy \(node.proxy ?? "none")")
+      if let count = programOptions(of: id).processes { fields.append("processes \(count)") }
+      if let limit = stepLimitMilliseconds(of: id) { fields.append("step_limit_ms \(limit)") }
+      return "  \(id): \(fields.joined(separator: ", "))".sanitized(atMost: .max)
+    }
+    return "the terms do not cover these fields of your nodes, so check that they are what you want:\n"
+      + lines.joined(separator: "\n")
+  }
+
+  /// What sites call this run and its directory.
+  package var runName: String { runID ?? name }
+
+  /// The fields that sites agree on, a line each.
+  ///
+  /// These are all that affect a real run, except those that describe a host: paths, addresses, proxies, processes and
+  /// time limits.
+  package var termLines: [String] {
+    let members = quorums.nodeIDs.map { id in
+      let node = nodes[id] ?? NodePlacement()
+      return "\(id) site \((node.resolvedSite ?? "").debugDescription) key \(node.publicKey?.description ?? "none") "
+        + "work \(node.workShare ?? 1) arguments \(programOptions(of: id).arguments)"
+    }
+    // The digest covers seed, protocol, rule and bounds. They are repeated so that a reader can find a difference.
+    let bounds = "byzantine \(quorums.servers.byzantine) servers, \(quorums.workers.byzantine) workers"
+    let header = [
+      "byzsgd terms 2", "run \(runName)", "digest \(digestText)", "seed \(seed)", "protocol \(protocolKind)",
+    ]
+    let quorum = ProtocolSettings.fields.yaml(of: settings).map { "quorum.\($0)" }
+    let settings = ["aggregation \(portableRule)", bounds] + trainingLines.map { "training.\($0)" } + quorum
+    let code = code().map { "\($0.field) \($0.name.debugDescription)" } + scriptLines
+    return header + settings + code + members
+  }
+}

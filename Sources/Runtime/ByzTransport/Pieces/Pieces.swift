@@ -1,0 +1,45 @@
+import ByzCrypto
+
+/// How large vectors travel: as a series of messages with `length` bytes each, and a shorter last one.
+///
+/// Each repeats the vector's header and signature, followed by its `Position`. libzmq holds every message in memory, so
+/// a sender has at most `window` pieces under way, and the receiver grants more as it reads them. No link then needs
+/// memory in proportion to the model, and a receiver that is busy never closes its TCP window.
+enum Pieces {
+  /// In bytes. CURVE is fastest with frames that fit into a cache.
+  static let length = 1 << 18
+  /// Vectors up to this size in full precision travel in one frame.
+  static let maxWholeBytes = 1 << 20
+  /// 8 MiB: enough for 1 Gbit/s with round trips of 50 ms.
+  static let window = 32
+  /// A receiver acknowledges the pieces whose sequence number is a multiple of this.
+  static let creditInterval: UInt64 = 8
+
+  static func areUsed(for dimension: Int) -> Bool { 4 * dimension > maxWholeBytes }
+
+  /// Three unsigned little-endian integers of 8 bytes.
+  struct Position: Equatable {
+    /// Of the piece in the vector, and the vector's size, in bytes.
+    let offset: Int, total: Int
+    /// Counts the sender's pieces on this link.
+    let sequence: UInt64
+
+    static let length = 24
+
+    var bytes: [UInt8] {
+      [UInt64(offset), UInt64(total), sequence].reduce(into: []) { $0.append(littleEndian: $1) }
+    }
+  }
+
+  /// Divides the first frame of a piece into the vector's header with any signature, and the position. Nil for the
+  /// first frame of another message.
+  static func split(_ frame: UnsafeRawBufferPointer) -> (header: UnsafeRawBufferPointer, position: Position)? {
+    let end = frame.count - Position.length
+    guard end == WireFormat.headerLength || end == WireFormat.headerLength + Signature.length else { return nil }
+    let numbers = (0..<3).map {
+      UInt64(littleEndian: frame.loadUnaligned(fromByteOffset: end + 8 * $0, as: UInt64.self))
+    }
+    let position = Position(offset: Int(clamping: numbers[0]), total: Int(clamping: numbers[1]), sequence: numbers[2])
+    return (UnsafeRawBufferPointer(rebasing: frame[..<end]), position)
+  }
+}

@@ -1,0 +1,241 @@
+import ByzCrypto
+import ByzLaunch
+import ByzProtocol
+import ByzPythonBridge
+import ByzRunStore
+import ByzSystem
+import ByzText
+import ByzTopology
+import ByzModels
+import Foundation
+
+/// Decides for every command whether and how a program runs, before any of its code does.
+///
+/// A program is *proposed* if the command has `--site` or `--sandbox`, finds keys of `byzsgd keys --site`, or has a
+/// topology with other hosts or sites of which this account has no `Authorship`. It then runs from a sealed copy, in a
+/// sandbox. Any other program is the user's own, and runs as it is.
+///
+/// | command | calls | which checks |
+/// | --- | --- | --- |
+/// | `launch --site`, `resume`, `node`; at a site `export`, `evaluate` | `admit` | keys, terms, paths, sandbox |
+/// | `manifests` | `termsForPods` | keys, terms |
+/// | all that also work before sites have agreed, such as `try` | `confine` | paths, sandbox |
+package struct Admission {
+  /// The topology, or the program if there is none.
+  private let path: String
+  private let choice: SandboxOptions.Choice
+  private let site: String?
+  private let namedKeys: String?
+  private let run: RunDirectory?
+  /// Absolute paths that the user has named for the program, as with `--data`. They need no grant.
+  package var namedPaths: [String] = []
+  /// Whether another command has started this one. It has judged the topology, and passes any sandbox on.
+  package var hasLauncher = false
+  /// Whether the program writes files for others. It then reads no path that this command has not granted.
+  package var isForExport = false
+
+  /// - Parameters:
+  ///   - site: the value of `--site`; by default, the site of `run`.
+  ///   - keys: the value of `--keys`.
+  package init(
+    _ path: String, _ options: SandboxOptions, site: String? = nil, keys: String? = nil, run: RunDirectory? = nil
+  ) throws {
+    try require(keys?.isEmpty != true, "--keys is empty; name a directory")
+    self.path = path
+    choice = try options.choice()
+    self.site = site ?? run?.site
+    // A link to them in a run directory is removed before nodes start.
+    namedKeys = keys.map { realPath(RunDirectory.absolute($0)) }
+    self.run = run
+  }
+
+  // MARK: - Keys and terms
+
+  /// - Throws: if the topology is in a run directory whose keys are unknown.
+  package func keys() throws -> KeyDirectory {
+    if let namedKeys { return KeyDirectory(path: namedKeys) }
+    return try checkingUsage { try .find(for: path, resuming: TopologyFile(path: path).isInRun ? nil : run) }
+  }
+
+  /// For a run that may need no keys.
+  package var presumedKeys: KeyDirectory { (try? keys()) ?? .beside(topology: path) }
+
+  /// Checks the keys and the terms, and confines the program of `nodes`.
+  ///
+  /// - Parameters:
+  ///   - continued: the directory of a run that may go on with the terms that it had.
+  ///   - advice: what else to do after a new comparison of the terms, as a sentence without its full stop.
+  ///   - data: the directories that the program reads; by default, those of `nodes`.
+  @discardableResult package func admit(
+    _ topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String?, advice: String?,
+    reading data: [String]? = nil
+  ) throws -> AdmittedTopology {
+    let terms = try terms(of: topology, for: nodes, by: consent, continuing: continued, advice: advice)
+    let permitted = try checkingUsage { try consent.permit(topology, for: nodes, from: path) }
+    let isConfined = try confine(permitted, for: nodes, reading: data, as: terms?.program)
+    return AdmittedTopology(path: path, topology: topology, consent: consent, terms: terms, isConfined: isConfined)
+  }
+
+  /// As `admit`, for nodes that will run in pods.
+  package func termsForPods(of topology: Topology, for nodes: [NodeID], by consent: CodeConsent) throws -> Terms? {
+    let keys = presumedKeys
+    try require(site != nil || !keys.isOfSite, "\(keys.path) has the keys of one site; name it with --site")
+    let advice = "Then create the Secret again, since it has the terms"
+    let terms = try site == nil ? nil : terms(of: topology, for: nodes, by: consent, advice: advice)
+    if terms != nil { try checkOwnKeys(in: topology) }
+    try require(
+      topology.code().isEmpty || !(choice.sandbox ?? (site != nil || isReceived(topology))),
+      "pods cannot make a sandbox, so the program can read its node's key and use the network; only for a program "
+        + "that you trust, accept that with --no-sandbox")
+    try require(choice.grants == Grants(), "pods have no sandbox; leave out the options that begin with --allow")
+    return terms
+  }
+
+  /// - Throws: unless this account has made the secret keys of the site's nodes, and `topology` has all public keys.
+  package func checkOwnKeys(in topology: Topology) throws {
+    try checkingUsage { try SiteKeys(site: site, topology: path, directory: keys()).checkSecrets(in: topology) }
+    if let node = topology.quorums.nodeIDs.first(where: { topology.nodes[$0]?.publicKey == nil }) {
+      throw UsageFailure(
+        description: "\(path): \(node) has no public key; add the file of its site with byzsgd keys --import")
+    }
+  }
+
+  /// The checked terms; nil if the keys are those of one person. The parameters are those of `admit`.
+  package func terms(
+    of topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String? = nil,
+    advice: String? = nil
+  ) throws -> Terms? {
+    // With `security: none`, nodes need no keys, but those of a site still demand their terms.
+    let keys = try topology.security == .curve ? keys() : presumedKeys
+    guard keys.isOfSite else {
+      try require(
+        topology.security != .curve || nodes.contains { keys.holdsSecretKey(of: "\($0)") },
+        "\(keys.path) has no key of your site, so its terms cannot be checked; name their directory with --keys")
+      return nil
+    }
+    return try checkingUsage {
+      let terms = try Terms(of: consent.permit(topology, from: path), at: path, completedBy: Terms(savedIn: keys.path))
+      let site = site ?? topology.hostNames(of: nodes).first ?? ""
+      try terms.admit(to: site, by: keys, continuing: continued, advice: advice)
+      return terms
+    }
+  }
+
+  // MARK: - The sandbox
+
+  /// Adds the grants of the command line to those beside the site's own keys, and prints all of them.
+  package func storeGrants() throws {
+    let keys = try keys()
+    let grants = try grants(beside: keys)
+    if grants == Grants() { return }
+    try checkingUsage { try SiteDirectories(keys: [keys.path]).check(grants.paths.sorted()) }
+    try grants.store(in: keys)
+    note("the program may also use \(grants.text); to revoke that, delete \(RunDirectory.shown(Grants.file(in: keys)))")
+  }
+
+  private func grants(beside keys: KeyDirectory?) throws -> Grants {
+    var grants = choice.grants
+    if let keys { try checkingUsage { try grants.add(Grants(storedIn: keys, isNamed: keys.path == namedKeys)) } }
+    if isForExport { grants.paths = choice.grants.paths }
+    return grants
+  }
+
+  /// Whether a partner may have written `topology`.
+  private func isReceived(_ topology: Topology) -> Bool {
+    guard topology.namesOtherHosts, !hasLauncher, !Authorship.hasWritten(path) else { return false }
+    // For a run directory, the keys were made beside the program or above it.
+    let programs = TopologyFile(path: path).isInRun ? topology.code().map(\.source.directory) : []
+    let directories = [TopologyFile(path: path).directory] + programs + programs.map(parentDirectory)
+    return !directories.contains { Authorship.hasMadeKeys(of: topology, in: $0) }
+  }
+
+  /// As `confine(_:for:)`, for all nodes and the Python files of `consent`.
+  package func confine(_ topology: Topology, by consent: CodeConsent) throws -> AdmittedTopology {
+    let permitted = try checkingUsage { try consent.permit(topology, from: path) }
+    let isConfined = try confine(permitted, for: topology.quorums.nodeIDs)
+    return AdmittedTopology(path: path, topology: topology, consent: consent, terms: nil, isConfined: isConfined)
+  }
+
+  /// Makes this process run a proposed program only from a sealed copy, and in a sandbox.
+  ///
+  /// - Parameters:
+  ///   - topology: with the Python files that may run.
+  ///   - nodes: those whose code runs here.
+  ///   - data: the directories that it reads; by default, those of `nodes`.
+  ///   - sealed: the copy, if the program has been sealed already.
+  /// - Returns: false if there is no program, or it is the user's own.
+  @discardableResult package func confine(
+    _ topology: Topology, for nodes: [NodeID], reading data: [String]? = nil, as sealed: SealedProgram? = nil
+  ) throws -> Bool {
+    let code = topology.code(of: nodes)
+    guard let directory = code.first?.source.directory else { return false }
+    // The proposer decides how deep the program lies.
+    let ancestors = sequence(first: directory, next: parentDirectory).prefix(directory.pathNames.count)
+    let allKeys = [presumedKeys] + ancestors.map { KeyDirectory(path: "\($0)/keys") }
+    let siteKeys = allKeys.first(where: \.isOfSite)
+    let isOfSite = site != nil || siteKeys != nil || run?.hasProposedProgram(in: topology) == true
+    let wantsSandbox = choice.sandbox ?? (isOfSite || isReceived(topology))
+    if wantsSandbox, choice.sandbox == nil, !isOfSite {
+      note(
+        "note: \(path) names other hosts or sites, so its program counts as a partner's, and runs in a sandbox; see "
+          + "Documentation/reference/sandbox.md#when-it-applies")
+    }
+    guard wantsSandbox || siteKeys != nil || sealed != nil else {
+      try require(choice.grants == Grants(), "the options that begin with --allow need --sandbox")
+      Authorship.isRunOwn.store(!isOfSite && !hasLauncher && !isReceived(topology), ordering: .relaxed)
+      return false
+    }
+    let program = try sealed ?? checkingUsage { try SealedProgram(of: code, in: topology, at: path) }
+    for warning in program.warnings where SandboxOptions.Choice.inherited == nil { note("warning: \(warning)") }
+    let grants = try grants(beside: siteKeys)
+    let own = SiteDirectories(keys: allKeys.map(\.path), run: run?.path, program: directory)
+    var data = data ?? topology.programData(of: nodes)
+    if isForExport, wantsSandbox {
+      data.removeAll { path in !grants.paths.contains { realPath(path).isWithin(realPath($0)) } }
+      let granted = grants.paths.isEmpty ? "" : ", except for \(shortList(grants.paths.sorted()))"
+      note("note: the program can write all that it reads into the export, so it gets no data and no paths\(granted)")
+    }
+    let inputs = try own.inputs(data: data, of: topology, granted: grants.paths.sorted() + namedPaths)
+    if namedPaths.contains(where: data.contains), !grants.paths.isEmpty {
+      note("warning: --data has no effect on a program that finds its data in \(shortList(grants.paths.sorted()))")
+    }
+    var sandbox: Sandbox?
+    if wantsSandbox {
+      var mounts = try isForExport ? [:] : Self.ledgerMounts(for: nodes, in: topology)
+      for input in inputs + inputs.map(realPath) where !input.isWithin(directory) { mounts[input] = .readable }
+      mounts[directory] = .replaced(by: program.copy)
+      sandbox = try checkingUsage {
+        try Sandbox(
+          mounting: mounts, hiding: own.secrets, variables: grants.variables.sorted(), hasNetwork: grants.network)
+      }
+    }
+    Confinement.current = Confinement(directory: directory, copy: program.copy, data: data, sandbox: sandbox)
+    try SandboxOptions.Choice(sandbox: wantsSandbox, grants: grants).passOn()
+    return true
+  }
+
+  /// A private worker can add charges to its ledger, but cannot change the limit.
+  private static func ledgerMounts(for nodes: [NodeID], in topology: Topology) throws -> [String: Sandbox.Mount] {
+    guard topology.training.privacy != nil, nodes.contains(where: { $0.role == .worker }) else { return [:] }
+    let ledger = try Ledger.current()
+    return try ledger.makeAccounts().reduce(into: [ledger.path: .readable]) { $0[$1] = .writable }
+  }
+}
+
+/// A topology whose code may run. Only an `Admission` can make one, so `prepare` cannot come before its checks.
+package struct AdmittedTopology {
+  fileprivate let path: String
+  fileprivate let topology: Topology
+  fileprivate let consent: CodeConsent
+  /// The terms that were checked; nil if the keys are those of one person.
+  package let terms: Terms?
+  /// Whether the program is a proposed one, and so runs from a sealed copy.
+  package let isConfined: Bool
+
+  /// Checks the files of the `nodes` that run on this host, and finds out what is trained. This may start the program.
+  ///
+  /// Without `nodes`, other hosts get their Python files from here.
+  package func prepare(running nodes: [NodeID]) throws -> Topology {
+    try consent.prepare(path, running: { _ in nodes }, { topology })
+  }
+}

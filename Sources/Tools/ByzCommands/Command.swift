@@ -1,0 +1,105 @@
+import ArgumentParser
+import ByzCrypto
+import ByzPythonBridge
+import ByzRunStore
+import ByzSystem
+import ByzText
+import Foundation
+
+package protocol Command: ParsableCommand {
+  /// Returns the exit status.
+  func perform() throws -> Int32
+
+  /// The exit status if `perform` throws `error`.
+  func exitStatus(after error: any Error) -> Int32
+}
+
+extension Command {
+  package func exitStatus(after error: any Error) -> Int32 {
+    let isWrongUsage = error is UsageFailure || error is RunDirectoryFailure || error is KeyFailure
+    return isWrongUsage ? ExitStatus.usage : ExitStatus.failed
+  }
+
+  /// Performs the command, prints errors on standard error, and exits.
+  package func run() throws {
+    let status: Int32
+    do {
+      let outcome = try perform()
+      // A custom function that has failed returns only NaNs.
+      if outcome == ExitStatus.completed, let failure = CustomFunctions.shared.failure { throw failure }
+      status = outcome
+    } catch {
+      // Errors may quote an untrusted topology.
+      let lines = error.inWords.split(separator: "\n", omittingEmptySubsequences: false).map {
+        String($0).sanitized(atMost: 4_000)
+      }
+      let message = lines.joined(separator: "\n")
+      if !ResultFile.write(.error, message) { note("byzsgd: \(message)") }
+      status = exitStatus(after: error)
+    }
+    throw ExitCode(status)
+  }
+}
+
+extension ParsableCommand {
+  /// Prepares the process, and runs the subcommand that its arguments name.
+  package static func runProgram() {
+    StandardOutput.reserveStandardDescriptors()
+    raiseDescriptorLimit()
+    // Read before any child process starts.
+    _ = ResultFile.path
+    do {
+      var command = try parseAsRoot(Array(programArguments.dropFirst()))
+      try command.run()
+    } catch {
+      let isWrongUsage = !(error is ExitCode) && exitCode(for: error) == .validationFailure
+      if isWrongUsage, ResultFile.write(.error, message(for: error)) { exit(withError: ExitCode.validationFailure) }
+      exit(withError: error)
+    }
+  }
+}
+
+extension Error {
+  /// A message with file and reason, which Foundation's errors lack by default.
+  package var inWords: String {
+    guard let error = self as? CocoaError, let path = error.filePath ?? error.url?.path else { return "\(self)" }
+    let reason = (error.underlying as? POSIXError).map { String(cString: strerror($0.code.rawValue)) }
+    return "\(path): \(reason ?? error.localizedDescription)"
+  }
+}
+
+/// Wrong usage or an invalid topology. The exit status is 64.
+package struct UsageFailure: NodeError, CustomStringConvertible {
+  package let description: String
+  /// A node may have another status. For example, data that are missing may only not be mounted yet.
+  package let nodeStatus: Int32
+
+  package init(description: String, nodeStatus: Int32 = ExitStatus.usage) {
+    self.description = description
+    self.nodeStatus = nodeStatus
+  }
+}
+
+/// Throws a `UsageFailure` unless `isRight`.
+package func require(_ isRight: Bool, _ problem: @autoclosure () -> String) throws {
+  if !isRight { throw UsageFailure(description: problem()) }
+}
+
+/// Throws a `UsageFailure` if `value` is nil.
+package func unwrap<Value>(_ value: Value?, _ problem: @autoclosure () -> String) throws -> Value {
+  guard let value else { throw UsageFailure(description: problem()) }
+  return value
+}
+
+/// Turns all errors of `body` into a `UsageFailure`, whose message begins with `file` if there is one.
+package func checkingUsage<Value>(of file: String? = nil, _ body: () throws -> Value) throws -> Value {
+  do { return try body() } catch { throw UsageFailure(description: (file.map { "\($0): " } ?? "") + error.inWords) }
+}
+
+/// Prints `text` on standard output, and returns the exit status of success.
+package func finish(printing text: String) throws -> Int32 {
+  try StandardOutput.write(Data(text.utf8))
+  return ExitStatus.completed
+}
+
+package func note(_ text: String) { try? FileHandle.standardError.write(contentsOf: Data("\(text)\n".utf8)) }

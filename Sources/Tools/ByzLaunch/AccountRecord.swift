@@ -1,0 +1,55 @@
+import ByzRunStore
+import ByzSystem
+import ByzText
+import ByzTopology
+import Foundation
+
+/// What this account has done in a directory. The record is outside of that directory, under a hash of its path, so an
+/// archive from another user cannot bring one along.
+protocol AccountRecord: Codable {
+  /// The subdirectory of `stateDirectory` with all records of this type.
+  static var kind: String { get }
+}
+
+extension AccountRecord {
+  /// The record of the directory at `path`; nil if there is none.
+  static func saved(for path: String) -> Self? {
+    FileManager.default.contents(atPath: file(for: path)).flatMap { try? JSON.value(Self.self, in: $0) }
+  }
+
+  func save(for path: String) throws(Failure) {
+    let file = Self.file(for: path)
+    do {
+      if let reason = makeDirectories(parentDirectory(of: file)) { throw WriteFailure(path: file, reason: reason) }
+      try JSON.write(self, to: file)
+    } catch {
+      throw Failure(description: "\(error); set XDG_STATE_HOME to a directory in which byzsgd can keep its records")
+    }
+  }
+
+  static func remove(for path: String) { unlink(file(for: path)) }
+
+  private static func file(for path: String) -> String {
+    let resolved = URL(filePath: RunDirectory.absolute(path)).resolvingSymlinksInPath().path
+    return "\(stateDirectory)/\(kind)/\(sha256(of: resolved).hexadecimal).json"
+  }
+}
+
+/// The record of a key directory of `byzsgd keys --site`.
+struct OwnKeys: AccountRecord {
+  static let kind = "keys"
+  /// Those whose secret keys were made or adopted there.
+  var publicKeys: Set<String> = []
+  /// The value of the terms that were shown last.
+  var terms: String?
+  var grants: Grants?
+}
+
+/// The record of a run directory whose nodes were started on this host.
+struct OwnRun: AccountRecord {
+  static let kind = "runs"
+  /// The absolute path of the key directory.
+  let keys: String
+  /// For one site's run, the value of the terms with which it may continue.
+  let terms: String?
+}

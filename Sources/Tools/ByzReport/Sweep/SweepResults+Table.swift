@@ -1,0 +1,72 @@
+import ByzRunStore
+
+extension SweepResults {
+  /// The seeds of one combination.
+  package struct Cell {
+    package let text: String
+    /// Whether it has the best mean of its row, after rounding.
+    package fileprivate(set) var isBest = false
+    /// Nil unless all seeds have a result, since the mean of the lucky ones would flatter the combination.
+    fileprivate let mean: Double?
+    fileprivate let hasDiverged: Bool
+    fileprivate let seedCount: Int
+  }
+
+  package var header: [String] {
+    rowAxes.map { axes[$0].shortName } + runs.grouped(by: columnAxes).map { $0.labels.first ?? metric }
+  }
+
+  package var rows: [(labels: [String], cells: [Cell])] {
+    let columns = runs.grouped(by: columnAxes).map(\.labels)
+    let maxSeeds = runs.grouped(by: Array(axes.indices)).map(\.runs.count).max() ?? 0
+    return runs.grouped(by: rowAxes).map { labels, runs in
+      let byColumn = Dictionary(uniqueKeysWithValues: runs.grouped(by: columnAxes).map { ($0.labels, $0.runs) })
+      var cells = columns.map { cell(of: byColumn[$0] ?? [], maxSeeds: maxSeeds) }
+      let means = cells.compactMap(\.mean)
+      let isCompared = ranking != .unknown && cells.count { $0.mean != nil || $0.hasDiverged } > 1
+      // `attack` repeats only the worst cases, and means over different seeds have no order.
+      let hasEqualSeeds = Set(cells.filter { $0.mean != nil }.map(\.seedCount)).count == 1
+      if isCompared, hasEqualSeeds, let best = ranking == .accuracy ? means.max() : means.min() {
+        for index in cells.indices { cells[index].isBest = cells[index].mean.flatMap(rounded) == rounded(best) }
+      }
+      return (labels, cells)
+    }
+  }
+
+  private func rounded(_ mean: Double) -> String? { SeedStatistics([mean])?.text(isAccuracy: ranking == .accuracy) }
+
+  private func cell(of runs: [Run], maxSeeds: Int) -> Cell {
+    let statistics = SeedStatistics(runs.compactMap(\.value))
+    let outcomes = runs.map {
+      $0.outcome == Outcome.completed.rawValue && $0.value == nil ? SeedStatistics.noResult : $0.outcome
+    }
+    let numbers = statistics.map { [$0.text(isAccuracy: ranking == .accuracy)] } ?? []
+    let fewer = !numbers.isEmpty && runs.count < maxSeeds ? ["\(runs.count) of \(maxSeeds) seeds"] : []
+    return Cell(
+      text: (numbers + fewer + SeedStatistics.exceptions(among: outcomes)).joined(separator: ", "),
+      mean: statistics?.count == runs.count ? statistics?.mean : nil,
+      hasDiverged: outcomes.contains(Outcome.diverged.rawValue), seedCount: runs.count)
+  }
+
+  /// The table with colours, unless it is unknown which results are good.
+  var heatMap: Markup {
+    let rows = rows
+    let scale = HeatScale(for: rows.flatMap(\.cells).compactMap(\.mean), isAccuracy: ranking == .accuracy)
+    let body = rows.map { row -> Markup in
+      let cells = row.cells.map { cell -> Markup in
+        let text: Markup = cell.isBest ? "<strong>\(cell.text)</strong>" : "\(cell.text)"
+        let hasColour = ranking != .unknown && (cell.mean != nil || cell.hasDiverged)
+        return hasColour ? scale.cell(text, for: cell.mean) : "<td class=\"unranked\">\(text)</td>"
+      }
+      return "<tr>\(row.labels.map { label -> Markup in "<th scope=\"row\">\(label)</th>" })\(cells)</tr>\n"
+    }
+    let key: Markup = """
+      <p class="notes">The best mean of each row is bold, among the cells in which every seed has a result. \
+      \(scale.explanation)</p>
+      """
+    return """
+      <div class="wide"><table class="shades"><thead><tr>\(header.map { name -> Markup in "<th>\(name)</th>" })</tr>\
+      </thead><tbody>\(body)</tbody></table></div>\(ranking == .unknown ? [] : [key])
+      """
+  }
+}

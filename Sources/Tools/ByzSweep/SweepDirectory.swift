@@ -1,0 +1,189 @@
+import ByzSchema
+import ByzMetrics
+import ByzPythonBridge
+import ByzRunStore
+import ByzReport
+import ByzSystem
+import ByzText
+import ByzTopology
+import Foundation
+
+/// The directory of a sweep, locked by it: its results, and a directory for each finished run in `runs`.
+///
+/// Unfinished runs are in the directory `running`, or in `tasks` for a `JobArray`, so those in `runs` are complete.
+public final class SweepDirectory {
+  public let path: String
+  /// The directory of this process's unfinished runs.
+  private let running: String
+
+  /// Creates the directory at the absolute `path`, or opens it if a sweep created it.
+  ///
+  /// - Parameter task: the index of this process in a `JobArray`. A task takes no lock, and must write only runs.
+  public init(path: String, task: Int? = nil) throws(Failure) {
+    self.path = path
+    // A repeated task may run while its predecessor still does.
+    running = task.map { "\(path)/tasks/\($0)-\(UUID().uuidString.prefix(8))" } ?? "\(path)/running"
+    func failure(_ reason: String) -> Failure {
+      Failure(description: "cannot write the sweep's directory \(path): \(reason); name one with --directory")
+    }
+    if task == nil, let reason = makeDirectories(path) { throw failure(reason) }
+    guard let contents = try? FileManager.default.contentsOfDirectory(atPath: path) else {
+      throw failure("it cannot be read as a directory")
+    }
+    guard (contents.isEmpty && task == nil) || contents.contains(Self.lockName) else {
+      throw failure("it is not empty, and no sweep created it")
+    }
+    // The directory may be untrusted. Links could redirect files elsewhere.
+    for subdirectory in ["runs", "running", "tasks"] {
+      var status = stat()
+      guard lstat("\(path)/\(subdirectory)", &status) != 0 || status.st_mode & S_IFMT != S_IFLNK else {
+        throw failure("\(subdirectory) in it is a link")
+      }
+    }
+    guard task == nil else { return }
+    let isTaken: Bool
+    do { isTaken = try FileLock(path: "\(path)/\(Self.lockName)").take() } catch {
+      throw failure((error as? WriteFailure)?.reason ?? "\(error)")
+    }
+    guard isTaken else { throw failure("another sweep is running there") }
+  }
+
+  private static let lockName = ".sweep"
+
+  public var results: String { "\(path)/results.csv" }
+  public var table: String { "\(path)/table.md" }
+  /// The directory for the script and the logs of a `JobArray`.
+  public var tasks: String { "\(path)/tasks" }
+
+  func finished(_ run: SweptRun) -> RunDirectory { RunDirectory(path: "\(path)/runs/\(run.id)", beneath: path) }
+
+  private func workingDirectory(of run: SweptRun) -> String { "\(running)/\(run.id)" }
+
+  func topology(of run: SweptRun) -> String { "\(workingDirectory(of: run))/topology.yaml" }
+
+  func log(of run: SweptRun) -> String { "\(workingDirectory(of: run))/log.txt" }
+
+  func runDirectory(of run: SweptRun) -> RunDirectory { RunDirectory(path: "\(workingDirectory(of: run))/run") }
+}
+
+extension SweepDirectory {
+  func result(of run: SweptRun) -> RunSummary? { Self.readSummary(in: finished(run)) }
+
+  /// A real run may have failed because the host was busy. A simulated run would fail again.
+  func reusableResult(of run: SweptRun) -> RunSummary? {
+    result(of: run).flatMap { run.kind == .simulated || $0.outcome != .failed ? $0 : nil }
+  }
+
+  /// The file in which a task says why `run` has ended without a summary.
+  func lossReport(of run: SweptRun) -> String { "\(tasks)/\(run.id).lost" }
+
+  /// What the tasks of a `JobArray` have left of `run`; nil if they have not ended it.
+  func finalState(of run: SweptRun) -> SweepRow.State? {
+    let reason = RunDirectory(path: path).read(lossReport(of: run), atMost: 1 << 16)
+    return result(of: run).map { .ended($0) } ?? reason.map { .lost(String(decoding: $0, as: UTF8.self).sanitized) }
+  }
+
+  /// Makes NFS forget which files were missing.
+  func refresh() {
+    for directory in [path, "\(path)/runs", tasks] {
+      _ = try? FileManager.default.contentsOfDirectory(atPath: directory)
+    }
+  }
+
+  func hasResult(of run: SweptRun) -> Bool { Self.readSummary(in: runDirectory(of: run)) != nil }
+
+  private static func readSummary(in directory: RunDirectory) -> RunSummary? {
+    directory.readSummary().flatMap { $0.outcome != .interrupted ? $0 : nil }
+  }
+
+  func clean() { try? FileManager.default.removeItem(atPath: running) }
+
+  /// - Parameter copy: the topology of `run`, with the paths of the code that it executes.
+  func prepare(_ run: SweptRun, with copy: Topology) throws {
+    discard(run)
+    if let reason = makeDirectories(workingDirectory(of: run)) {
+      throw Failure(description: "cannot make the directory \(workingDirectory(of: run)): \(reason)")
+    }
+    try Data(copy.yaml.utf8).write(to: URL(filePath: topology(of: run)))
+  }
+
+  /// Deletes the nodes' files except the honest servers' evaluations, from which curves are drawn.
+  private func thin(_ run: SweptRun, in made: RunDirectory) throws {
+    let topology = run.topology
+    let honest = topology.quorums.serverIDs.filter { topology.faults[$0] == nil }
+    let evaluations = honest.map { server in
+      (made.read(made.metrics(of: server), atMost: NodeFile.metrics.limit(in: topology)) ?? Data())
+        .split(separator: UInt8(ascii: "\n"))
+        .filter { line in
+          switch MetricsLine(line)?.event {
+          case .started, .evaluated: true
+          default: false
+          }
+        }
+    }
+    // Keys were made for this run only.
+    for name in ["nodes", "keys"] { try? FileManager.default.removeItem(atPath: "\(made.path)/\(name)") }
+    for (server, lines) in zip(honest, evaluations) where !lines.isEmpty {
+      try made.makeDirectory(of: server)
+      try Data(lines.joined(separator: [UInt8(ascii: "\n")]) + [UInt8(ascii: "\n")])
+        .write(to: URL(filePath: made.metrics(of: server)))
+    }
+  }
+
+  /// Moves an ended run to the finished ones, without most of its nodes' files unless they are to be kept.
+  ///
+  /// - Returns: the summary; nil if there is none, and then nothing is moved.
+  func moveToFinished(_ run: SweptRun, keepingNodes: Bool) throws -> RunSummary? {
+    let made = runDirectory(of: run)
+    guard let summary = Self.readSummary(in: made) else { return nil }
+    let files = FileManager.default
+    // Drops the addresses of sockets and the paths of copies, but keeps the description of the user's program.
+    var model = run.topology.model
+    if let own = model.python, let described = try? made.readTopology().model.python {
+      model = own.described(as: described)
+    }
+    try Data(run.topology.computing(with: model).yaml.utf8).write(to: URL(filePath: made.topology))
+    if !keepingNodes { try thin(run, in: made) }
+    try files.createDirectory(atPath: "\(path)/runs", withIntermediateDirectories: true)
+    // Renaming fails if a result is there. It stays if another task has made it, and is replaced if it is of no use.
+    if rename(made.path, finished(run).path) != 0, reusableResult(of: run) == nil {
+      try? files.removeItem(atPath: finished(run).path)
+      try files.moveItem(atPath: made.path, toPath: finished(run).path)
+    }
+    discard(run)
+    return summary
+  }
+
+  func discard(_ run: SweptRun) {
+    try? FileManager.default.removeItem(atPath: workingDirectory(of: run))
+    // Removes the directory only if it is empty.
+    rmdir(running)
+  }
+
+  /// Renames the results and the table if they contain runs that are not in `known`, such as those of another program.
+  ///
+  /// - Returns: the new name of the results; nil if they were not renamed.
+  func archivePreviousResults(besides known: Set<String>) -> String? {
+    guard access(results, F_OK) == 0 else { return nil }
+    // Unreadable results are kept, too.
+    if let text = try? RunDirectory.text(of: "results.csv", inSweep: path) {
+      let previous = CSV.rows(text)
+      guard let idIndex = previous.first?.firstIndex(of: SweepRow.idColumn) else { return nil }
+      // Invalid combinations have no run.
+      let runs = Set(previous.dropFirst().compactMap { $0.count > idIndex && !$0[idIndex].isEmpty ? $0[idIndex] : nil })
+      guard !runs.isSubset(of: known) else { return nil }
+    }
+    let number = (1...).first { access("\(path)/results-\($0).csv", F_OK) != 0 } ?? 1
+    rename(table, "\(path)/table-\(number).md")
+    rename(results, "\(path)/results-\(number).csv")
+    return "results-\(number).csv"
+  }
+
+  /// Writes `results.csv`, `table.md` and `sweep.json`, each atomically. The last two omit excluded rows.
+  func write(_ rows: [SweepRow], of grid: Grid) throws {
+    let shown = SweepTable(rows.filter { !$0.isExcluded }, of: grid)
+    try replaceFile(at: "\(path)/\(SweepResults.fileName)", with: JSONEncoder().encode(shown.results))
+    try replaceFile(at: results, with: Data(SweepRow.csv(rows, of: grid).utf8))
+    try replaceFile(at: table, with: Data(shown.text().utf8))
+  }
+}

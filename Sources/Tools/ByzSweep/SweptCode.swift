@@ -1,0 +1,59 @@
+import ByzPythonBridge
+import ByzSystem
+import ByzText
+import ByzTopology
+import Foundation
+
+/// The `ProgramFiles` of a sweep's runs, as they were when it began.
+///
+/// Runs execute a copy, so their ids cover exactly the files that they can import.
+struct SweptCode {
+  /// For the code of each run: a digest of its files, and the directory beneath which they have their whole paths.
+  private var copies: [[CodeFile]: (digest: String, root: String)] = [:]
+  private let topologyPath: String
+  /// The digests of the package `byzsgd`, which nodes also execute.
+  private let library: String
+
+  /// - Parameter executable: the program `byzsgd`, which has the package beside it.
+  init(topologyPath: String, executable: String) {
+    self.topologyPath = topologyPath
+    let package = "\(parentDirectory(of: executable))/byzsgd_ByzPythonBridge.resources/Python/byzsgd"
+    let names = (try? FileManager.default.subpathsOfDirectory(atPath: package)) ?? []
+    let modules = names.filter { $0.hasSuffix(".py") }.sorted()
+    library = modules.compactMap { FileManager.default.contents(atPath: "\(package)/\($0)") }.map(digest).joined()
+  }
+
+  /// Copies the code of `topology`, to which the user has consented, unless another run has the same.
+  mutating func add(_ topology: Topology) throws {
+    let code = topology.code()
+    guard !code.isEmpty, copies[code] == nil else { return }
+    let programs = try ProgramFiles.read(code, in: topology, at: topologyPath)
+    let root = try makeTemporaryDirectory()
+    for program in programs { try program.write(to: root + program.directory) }
+    PermittedCode.add(code.map { root + $0.path })
+    copies[code] = (Self.digests(of: programs), root)
+  }
+
+  /// Changes with any file that nodes of `topology` execute; empty without Python files.
+  func digests(for topology: Topology) -> String { copies[topology.code()].map { $0.digest + library } ?? "" }
+
+  /// `topology` as its run gets it.
+  ///
+  /// A proposed program stays where it is, since its place decides what the sandbox shows. Each run seals it again.
+  func applied(to topology: Topology) -> Topology {
+    guard Confinement.current == nil, let root = copies[topology.code()]?.root else { return topology }
+    // A script finds its data where they are. Those in the directory of an app are part of the copy.
+    return topology.isFlowerApp ? topology.movingCode(beneath: root) : topology.movingCode { root + $0.path }
+  }
+
+  /// Whether a run of `topology` may have sealed other files than its id covers.
+  func hasChanged(for topology: Topology) -> Bool {
+    guard Confinement.current != nil, let known = copies[topology.code()]?.digest else { return false }
+    let present = try? ProgramFiles.read(topology.code(), in: topology, at: topologyPath)
+    return present.map(Self.digests) != known
+  }
+
+  private static func digests(of programs: [ProgramFiles]) -> String {
+    programs.flatMap(\.files).map { "\($0.name.debugDescription) \(digest(of: $0.contents))\n" }.joined()
+  }
+}

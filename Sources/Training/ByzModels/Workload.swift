@@ -1,0 +1,423 @@
+import ByzText
+import Foundation
+import ByzSystem
+import ByzSchema
+import ByzNumerics
+import ByzProtocol
+
+/// The model that a run trains, with its data.
+///
+/// To add a kind of model, conform to `WorkloadKind` and add the type to `Workloads.kinds`.
+public protocol Workload: Hashable, Sendable {
+  /// The parameter tensors, in the order of the flat vector.
+  var tensors: [ParameterShape] { get }
+
+  /// The number of statistics, such as running means, at the end of the vector. Workers send their values in place of
+  /// gradients, and servers take the coordinate-wise median.
+  var statistics: Int { get }
+
+  /// Whether the model's output depends on any statistic. Otherwise, they only serve to compare models.
+  var usesStatistics: Bool { get }
+
+  /// Whether the workload has its own optimizer. It then returns a pseudo-gradient, the initial minus the final
+  /// parameters, and the topology's learning rate, clipping and weight decay do not apply.
+  var hasOwnOptimizer: Bool { get }
+
+  /// Whether the node or the user's program drives a worker's training loop.
+  var loop: TrainingLoop { get }
+
+  /// Whether the names and shapes of the tensors are known.
+  var isDescribed: Bool { get }
+
+  /// Returns the workload with its tensors described. Only this function may run a program to discover them.
+  func described(seed: UInt64) throws -> Self
+
+  /// Ends the workload's processes. They restart when they are needed again.
+  func release()
+
+  /// The initial parameters theta_0 of every honest node.
+  func initialParameters(seed: UInt64) throws -> Vector
+
+  /// The source of a worker's gradients. It must be used on one thread.
+  ///
+  /// - Parameters:
+  ///   - worker: the worker's index, from 0.
+  ///   - run: the run's settings.
+  /// - Throws: an error in the data or in the library that computes gradients.
+  func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource
+
+  /// The number of a worker's training examples by class, or in total if classes are unknown. Nil if shares are equal,
+  /// or unknown before training.
+  ///
+  /// - Throws: an error in the data.
+  func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]?
+
+  /// Why `poison` cannot be applied to the examples, as a phrase that follows the fault's name. Nil if it can, or if
+  /// only the user's program can tell.
+  func violation(of poison: Poison) -> String?
+
+  /// The evaluator of models, on a test set or by a formula.
+  func evaluator(in run: WorkloadRun) throws -> any Evaluator
+
+  /// The data files that are missing on this host, as sentences that begin with the topology field.
+  ///
+  /// - Parameters:
+  ///   - trainingPaths: the data directories of this host's workers; nil for the workload's own.
+  ///   - testPaths: the data directories of its servers.
+  func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String]
+
+  /// The settings on which all nodes must agree, one per line.
+  var digestInput: [String] { get }
+
+  /// The sections `model` and `data` of a topology, one per line.
+  var yaml: [String] { get }
+}
+
+extension Workload {
+  /// The number d of parameters.
+  public var dimension: Int { tensors.dimension }
+
+  /// The trainable tensors, which excludes the statistics.
+  public var trainedTensors: [ParameterShape] {
+    var rest = dimension - statistics
+    return tensors.prefix { tensor in
+      rest -= tensor.count
+      return rest >= 0
+    }
+  }
+
+  /// The size of the trainable part as text, for example `5 parameters in 2 tensors`.
+  public var trainedText: String {
+    let count = trainedTensors.count
+    return "\(dimension - statistics) parameters in \(count) tensor\(count == 1 ? "" : "s")"
+  }
+
+  /// 0 by default.
+  public var statistics: Int { 0 }
+
+  /// False by default.
+  public var usesStatistics: Bool { false }
+
+  /// False by default.
+  public var hasOwnOptimizer: Bool { false }
+
+  /// The node by default.
+  public var loop: TrainingLoop { .node }
+
+  /// True by default.
+  public var isDescribed: Bool { true }
+
+  /// By default, the tensors are known.
+  public func described(seed: UInt64) -> Self { self }
+
+  /// By default, there are no processes.
+  public func release() {}
+
+  /// By default, all workers have equal shares.
+  public func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? { nil }
+
+  /// By default, label flipping is the only supported poison.
+  public func violation(of poison: Poison) -> String? {
+    poison != .flippedLabels ? "needs a classifier with examples: use model.architecture or model.python" : nil
+  }
+
+  /// By default, uniform in ±1 / sqrt(fan-in), with the same bits on every platform.
+  public func initialParameters(seed: UInt64) -> Vector { tensors.initialParameters(seed: seed) }
+
+  /// Empty by default.
+  public func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] { [] }
+}
+
+/// The settings of a run that a workload needs.
+public struct WorkloadRun: Sendable {
+  /// The seed of all random numbers in the run.
+  public let seed: UInt64
+  /// The number of shares into which the examples are partitioned: the highest worker index plus one. If ids have gaps,
+  /// the shares of the missing workers stay unused, so that the others keep theirs.
+  public let workers: Int
+  /// The number of examples in a mini-batch.
+  public let batch: Int
+  /// The absolute path of the node's own data directory; nil for the workload's.
+  public let dataPath: String?
+  /// The number of optimizer steps for each requested gradient, if the workload has its own optimizer.
+  public let localSteps: Int
+  /// The number of gradients that a worker requests in the whole run.
+  public let steps: Int
+  /// The number of threads for the user's program.
+  public let threads: Int
+  /// The directory in which the user's program keeps a worker's secret and state; nil outside of real workers.
+  public let state: StateDirectory?
+  /// Examples that the workers of this process share. Nil for a single worker, which loads only its own share.
+  public let common: CommonExamples?
+  /// When a worker evaluates the global model on its own data; nil for never.
+  public var validation: ValidationSchedule?
+  /// How a worker balances classes when it samples examples.
+  public var balance = Balance.none
+  /// The public examples that a worker adds to its own; nil for none.
+  public var publicExamples: PublicExamples?
+  /// See `TrainingParameters.examplesPerRound`.
+  public var examplesPerRound: Int?
+  /// Whether the rule needs the worker's weight.
+  public var isWeighted = false
+  /// Whether the worker gets all examples of its directory, whatever the partition is. Only for attackers.
+  public var usesAllExamples = false
+  /// The attack whose success an evaluator measures; nil for none.
+  public var targetedPoison: Poison?
+  /// Whether a user's program draws batches and noise from `seed`, which all nodes know. Only for simulations.
+  public var isReproducible = false
+  /// The worker's differential privacy settings; nil without privacy.
+  package var privacy: PrivateRun?
+  /// Whether gradients are used only for a site's evaluation, and never sent. If so, a ledger's limit does not apply.
+  package var staysAtSite = false
+  /// How long a program may take for a step before it is restarted; nil for no limit.
+  package var stepLimitMilliseconds: Int?
+  /// Where a worker's Flower app writes its results; nil to discard them.
+  package var output: Output?
+
+  package struct Output: Sendable {
+    /// The absolute path of the directory for the app's files.
+    package let directory: String
+    /// The absolute path of the file for what it prints; nil for standard error.
+    package let log: String?
+
+    package init(directory: String, log: String? = nil) {
+      self.directory = directory
+      self.log = log
+    }
+  }
+
+  /// A directory for state that a worker's program restores after a restart, such as the optimizer's.
+  public struct StateDirectory: Sendable {
+    /// An absolute path.
+    public let path: String
+    /// The number of gradients between two writes; 0 for never.
+    public let every: Int
+
+    /// The directory at `path`, in which the state is saved after every `every` gradients.
+    public init(path: String, every: Int) {
+      self.path = path
+      self.every = every
+    }
+  }
+
+  /// The settings of one node's run.
+  public init(
+    seed: UInt64, workers: Int, batch: Int, dataPath: String? = nil, localSteps: Int = 1, steps: Int = 1,
+    threads: Int = 1, state: StateDirectory? = nil, common: CommonExamples? = nil
+  ) {
+    self.seed = seed
+    self.workers = workers
+    self.batch = batch
+    self.dataPath = dataPath
+    self.localSteps = localSteps
+    self.steps = steps
+    self.threads = threads
+    self.state = state
+    self.common = common
+  }
+}
+
+/// A kind of workload that a topology can name.
+package protocol WorkloadKind: Workload {
+  /// Its keys in the section `model`.
+  static var keys: [String] { get }
+  /// The leading `keys` that select this kind. A topology must have one of them.
+  static var identifyingKeys: [String] { get }
+  /// An object with the JSON Schema of each key.
+  static var schema: JSONValue { get }
+  /// Whether the topology can have a section `data`, and nodes their own data directories.
+  static var hasData: Bool { get }
+
+  /// Reads the sections `model` and `data`. Paths are relative to `directory`. Returns nil after it has reported an
+  /// error.
+  static func read(_ model: Section<String>, data: Field, directory: String) -> Self?
+
+  /// Reports fields that are invalid for this number of workers.
+  func check(_ model: Section<String>, workers: Int)
+}
+
+extension WorkloadKind {
+  /// By default, only the first key.
+  package static var identifyingKeys: [String] { [keys[0]] }
+}
+
+/// The result of a worker's mini-batch.
+public struct GradientSample: Sendable {
+  /// The gradient of the mean loss over the batch, of length d, before clipping and weight decay.
+  public let gradient: Vector
+  /// The mean loss over the batch, at the same parameters.
+  public let loss: Double
+  /// The number of the worker's own training examples; nil if that is unknown or private.
+  public var trainingExamples: Int?
+  /// The worker's weight for `fedavg`; nil for `trainingExamples`, or 1 without them.
+  public var weight: Double?
+  /// The number of the worker's examples that were skipped so far because they cannot be used.
+  public let skippedExamples: Int
+  /// Whether the worker's own training loop has ended early (`TrainingLoop.mayEndEarly`). The gradient is then NaN.
+  public let hasLeft: Bool
+  /// The quality of the global model on the worker's own validation data, if it was measured.
+  public var validation: Evaluation?
+  /// How often the user's program has reset its optimizer since the previous sample.
+  public var resets = 0
+  /// New warnings from the user's program.
+  public var warnings: [String] = []
+  /// The privacy budget that the worker has spent on the run so far; nil if unchanged, and NaN if unknown.
+  public var epsilon: Double?
+
+  /// A gradient with its loss.
+  public init(
+    gradient: Vector, loss: Double, skippedExamples: Int = 0, hasLeft: Bool = false, validation: Evaluation? = nil
+  ) {
+    self.validation = validation
+    self.gradient = gradient
+    self.loss = loss
+    self.skippedExamples = skippedExamples
+    self.hasLeft = hasLeft
+  }
+
+  /// The answer to a machine's request for this gradient.
+  package func event(step: Int, draw: Int) -> Event {
+    .gradient(step: step, draw: draw, gradient, loss: loss, weight: Float(weight ?? Double(trainingExamples ?? 1)))
+  }
+}
+
+/// Computes a worker's stochastic gradients.
+///
+/// A source belongs to one worker of one run. Its mini-batches depend on (step, draw) alone. So a worker that restarts
+/// or skips steps computes the same gradients, and simulations are repeatable. Only private gradients never repeat.
+public protocol GradientSource {
+  /// The gradient at `parameters` on one mini-batch.
+  ///
+  /// - Parameters:
+  ///   - parameters: a vector of d elements, like the gradient.
+  ///   - step: the step of the protocol, from 0.
+  ///   - draw: 0 for the worker's own batch of this step. Greater numbers select independent batches, with which an
+  ///     attacker estimates honest gradients.
+  ///   - poison: how an attacker changes the examples; nil for no change. It must pass `Workload.violation(of:)`.
+  ///   - work: how much to compute; nil for the run's batch and local steps.
+  /// - Returns: the gradient and the loss. Both can be infinite or NaN.
+  func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
+    -> GradientSample
+
+  /// Delivers the final model. A program with its own training loop ends that loop with this model.
+  ///
+  /// - Returns: the quality of that model on the worker's own validation data, if it was measured.
+  func finish(with parameters: Vector) throws -> Evaluation?
+
+  /// Waits for the program to exit after it has received the final model or left the run. It may still be evaluating
+  /// and saving its model.
+  ///
+  /// - Parameter isCancelled: whether to return early. Polled about fifty times per second.
+  /// - Throws: if the program failed.
+  func awaitEnd(unless isCancelled: () -> Bool) throws
+
+  /// Warnings from the user's program since its last gradient. The list is complete after `awaitEnd`.
+  var finalWarnings: [String] { get }
+}
+
+extension GradientSource {
+  /// By default, there are no validation data.
+  public func finish(with parameters: Vector) -> Evaluation? { nil }
+
+  /// By default, there is no such program.
+  public func awaitEnd(unless isCancelled: () -> Bool) {}
+
+  /// By default, there are none.
+  public var finalWarnings: [String] { [] }
+
+  /// The gradient at `parameters` on one mini-batch, without poison.
+  public func gradient(at parameters: Vector, step: Int, draw: Int) throws -> GradientSample {
+    try gradient(at: parameters, step: step, draw: draw, poison: nil, work: nil)
+  }
+}
+
+/// The settings of a worker's local steps in one step of the protocol.
+package struct Descent: Encodable, Equatable {
+  /// The local learning rate.
+  package let rate: Double
+  /// The weight decay.
+  package let decay: Double
+  /// The norm to which each gradient is clipped; nil for none.
+  package let clip: Double?
+
+  package init(rate: Double, decay: Double, clip: Double?) {
+    self.rate = rate
+    self.decay = decay
+    self.clip = clip
+  }
+}
+
+/// A gradient source that can run all local steps itself, which saves copying a model and a gradient for each one.
+package protocol DescendingSource: GradientSource {
+  /// The mean of the clipped gradients over the local steps; nil if the caller must run these steps. The other
+  /// parameters are as for `gradient`.
+  ///
+  /// - Parameter localSteps: the run's local steps, which `work` may reduce.
+  func meanGradient(
+    at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?, localSteps: Int,
+    along descent: Descent
+  ) throws -> GradientSample?
+}
+
+/// The quality of a model on a test set, or by a formula.
+public struct Evaluation: Equatable, Sendable {
+  /// The fraction of correctly classified examples, from 0 to 1. Nil if the model does not classify.
+  public let accuracy: Double?
+  /// The mean loss over the examples.
+  public let loss: Double
+  /// False if the user's program has reported no loss. `loss` is then NaN.
+  package var hasLoss = true
+  /// Further metrics by name: those of the user's program, the recall of each class, and `attack_success`.
+  public let metrics: [String: Double]
+  /// New warnings from the user's program, for example about an omitted metric.
+  public var warnings: [String] = []
+  /// Sample statistics for confidence intervals; nil if the user's program provides none. Servers do not record them.
+  public var sample: ValidationSample?
+
+  /// The name of the metric for a targeted `Poison`: the fraction of attacked test examples that are classified as the
+  /// target. For a backdoor, these are the examples of all other classes, with the trigger added.
+  public static let attackSuccess = "attack_success"
+
+  package static let maxMetrics = 64
+
+  /// Whether `text` is a valid metric name: 1 to 64 printable ASCII characters.
+  package static func isMetricName(_ text: String) -> Bool {
+    1...64 ~= text.utf8.count && text.utf8.allSatisfy { 0x20...0x7E ~= $0 }
+  }
+
+  /// The result of a measurement.
+  public init(accuracy: Double? = nil, loss: Double, metrics: [String: Double] = [:]) {
+    self.accuracy = accuracy
+    self.loss = loss
+    self.metrics = metrics
+  }
+}
+
+extension Evaluation: CustomStringConvertible {
+  /// For example `accuracy 0.9612, loss 0.1295`.
+  public var description: String { text(naming: []) }
+
+  package func text(naming classes: [String]) -> String {
+    Self.texts(accuracy: accuracy, loss: loss, metrics: metrics, naming: classes).joined(separator: ", ")
+  }
+
+  /// Whether there is no result: the loss is NaN and there is no other metric, as happens without test data.
+  package var isEmpty: Bool { loss.isNaN && accuracy == nil && metrics.isEmpty }
+
+  /// Each metric with its name, rounded for display. Only the lowest of the per-class recalls is included.
+  package static func texts(
+    accuracy: Double?, loss: Double?, metrics: [String: Double] = [:], naming classes: [String] = []
+  ) -> [String] {
+    let usual = [accuracy.map { String(format: "accuracy %.4f", $0) }, loss.map { "loss \(readable($0))" }]
+    let others = metrics.filter { !ClassRecall.isName($0.key) }.sorted { $0.key < $1.key }
+      .map { "\($0.key.sanitized) \(readable($0.value))" }
+    return usual.compactMap(\.self) + others
+      + [ClassRecall.lowest(in: metrics)?.text(naming: classes)].compactMap(\.self)
+  }
+}
+
+/// Evaluates models, each time on a whole test set or by a formula.
+public protocol Evaluator {
+  /// Evaluates the model with these `parameters`, a vector of length d.
+  func evaluate(_ parameters: Vector) throws -> Evaluation
+}

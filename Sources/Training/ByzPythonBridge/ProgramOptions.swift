@@ -1,0 +1,110 @@
+import ByzSchema
+import ByzText
+
+/// How a Python program is started: the fields `arguments`, `processes` and `step_limit_ms` of a model or of a node.
+package struct ProgramOptions: Hashable, Sendable {
+  /// The command-line arguments, which follow the program's path.
+  package var arguments: [String] = []
+  /// The number of ranks under torchrun, at least 1; nil if it is not stated.
+  package var processes: Int?
+  /// How long a step may take before the program is restarted; nil for no limit.
+  package var stepLimitMilliseconds: Int?
+  /// The absolute path of an exported file, from which the program takes its frozen and local tensors.
+  package var initialModel: String?
+  /// For a Flower app: the fields that become further arguments.
+  package var settings: [FlowerSettings] = []
+  /// Nil for the user's own script, which runs in the current directory.
+  package var workspace: Workspace?
+
+  package static let processCounts = 1...1024
+  /// In milliseconds. A smaller number was probably meant as seconds.
+  package static let stepLimits = 1_000...1_000_000_000
+
+  package init(arguments: [String] = [], processes: Int? = nil, initialModel: String? = nil) {
+    self.initialModel = initialModel
+    self.arguments = arguments
+    self.processes = processes
+  }
+
+  /// Reads the fields, and reports their errors.
+  package init(arguments: Field, processes: Field, stepLimit: Field) {
+    stepLimitMilliseconds = stepLimit.value.map { _ in stepLimit.integer(in: Self.stepLimits, defaultValue: 1_000) }
+    self.arguments = arguments.programArguments()
+    self.processes = processes.value.map { _ in processes.integer(in: Self.processCounts, defaultValue: 1) }
+  }
+
+  /// The arguments with those for `settings`.
+  package var allArguments: [String] { settings.flatMap(\.arguments) + arguments }
+
+  /// The fields that are stated, as `key: value`.
+  package var yaml: [String] {
+    (arguments.isEmpty ? [] : ["arguments: \(arguments.yamlList)"]) + (processes.map { ["processes: \($0)"] } ?? [])
+      + (stepLimitMilliseconds.map { ["step_limit_ms: \($0)"] } ?? []) + settings.map(\.yaml)
+  }
+
+  package static let argumentsSchema = JSONValue.items(.either(.anyText, .number(in: .finite)))
+}
+
+/// Where a Flower app or a sealed program runs. `workspace.py` makes its working directory.
+package struct Workspace: Encodable, Hashable, Sendable {
+  /// The absolute path of the directory whose entries appear there; nil if this node has no data.
+  let data: String?
+  /// The largest size of the program's copy.
+  let maxMegabytes: Int
+  /// Nil unless the program is a Flower app.
+  let app: FlowerContext?
+  let isSealed = Confinement.current != nil
+  /// The working directory; nil for one that is thrown away.
+  var output: String?
+  /// The file for what an app prints; nil for standard error.
+  var log: String?
+  /// The directory for the worker's state, or for an export.
+  var state: String?
+  /// The number of threads for an app's libraries, which read that when they are loaded.
+  var threads = 1
+
+  package init(data: String?, maxMegabytes: Int, app: FlowerContext?) {
+    // A process that belongs to no node gets the data of any node here.
+    let readable = Confinement.current?.data
+    self.data = data.flatMap { readable?.contains($0) == false ? readable?.first : $0 }
+    self.maxMegabytes = maxMegabytes
+    self.app = app
+  }
+
+  var writable: [String] { [output, log, state].compactMap(\.self) }
+}
+
+/// What a process of a Flower app must know of the run before it can describe its model.
+package struct FlowerContext: Encodable, Hashable, Sendable {
+  let server, client: FlowerScript?
+  /// The number of workers, and the index of the one whose client the process makes.
+  let workers, worker: Int
+  /// Decides, with the seed, what the client draws while it is loaded. All servers must draw the same initial model.
+  let randomStream: Int
+  /// The coefficient of the classical momentum at the servers, which replaces that of FedAvgM; 0 without one.
+  let serverMomentum: Double
+  /// Whether the rule takes the app's weights.
+  let isWeighted: Bool
+
+  package init(
+    scripts: FlowerScripts?, workers: Int, worker: Int, randomStream: Int, serverMomentum: Double, isWeighted: Bool
+  ) {
+    server = scripts?.server
+    client = scripts?.client
+    self.workers = workers
+    self.worker = worker
+    self.randomStream = randomStream
+    self.serverMomentum = serverMomentum
+    self.isWeighted = isWeighted
+  }
+}
+
+extension Field {
+  /// Reads a list of command-line arguments. Numbers keep their spelling.
+  func programArguments() -> [String] {
+    (items() ?? []).compactMap { item in
+      guard let text = item.required("an argument, in quotes if it is empty or null").text() else { return nil }
+      return text.unicodeScalars.contains("\0") ? item.fail("an argument cannot contain the character NUL") : text
+    }
+  }
+}

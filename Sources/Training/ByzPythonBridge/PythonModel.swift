@@ -1,0 +1,353 @@
+import ByzSchema
+import ByzNumerics
+import ByzProtocol
+import ByzSystem
+import ByzText
+import ByzModels
+
+/// A model and its data, defined by a user's Python program or Flower app.
+///
+/// A topology that describes what the program trains can be read and compared without running it. `CodeConsent` decides
+/// whether the program may run.
+public struct PythonModel: Hashable, Sendable {
+  private(set) var program: PythonProgram
+  /// The absolute path of the data directory. Nodes can have their own.
+  package var dataPath: String
+  /// What the program trains; nil until `described(seed:)` has found out.
+  private(set) var description: PythonDescription?
+  /// How the program's `worker.share` divides a common data set.
+  package var partition = DataPartition.equal
+  /// How the program is started at all nodes.
+  package private(set) var options = ProgramOptions()
+  /// The arguments that follow those of a node.
+  package private(set) var lastArguments: [String] = []
+
+  package var source: ProgramSource { program.source }
+
+  package var isFlowerApp: Bool { source.isFlowerApp }
+
+  /// The same model with its program at `path`.
+  public func running(_ path: String) -> PythonModel {
+    var model = self
+    model.program = PythonProgram(source.moved(to: path), program.options)
+    return model
+  }
+
+  /// The same model, which shares neither its process nor the files that it writes with this one.
+  func withNewProcess() -> PythonModel { running(program.path) }
+
+  /// Workers share a process unless they have a state in it. Only `byzsgd.train` keeps an optimizer for each worker.
+  private func forOneOfSeveralWorkers(seed: UInt64) throws -> PythonModel {
+    if loop.needsOwnProcess { return withNewProcess() }
+    guard hasOwnOptimizer else { return self }
+    _ = try program.describe(seed: seed)
+    return program.obeysPrivacy ? self : withNewProcess()
+  }
+
+  /// The same model, whose program is started with `options`. It keeps its process if they are the present ones.
+  package func started(with options: ProgramOptions) -> PythonModel {
+    var model = self
+    if options != program.options { model.program = PythonProgram(source, options) }
+    return model
+  }
+
+  /// The same model with the description of `other`.
+  package func described(as other: PythonModel) -> PythonModel {
+    var model = self
+    model.description = other.description
+    return model
+  }
+
+  /// Whether the program has said that no node can measure a model during a run. Private workers never do.
+  package func measuresNothing(isPrivate: Bool) -> Bool { !program.mayTest && (isPrivate || !program.mayValidate) }
+
+  /// The same model with the columns and classes with which `previous` was trained, if it has any.
+  package func keepingNames(of previous: any Workload) -> PythonModel {
+    guard let names = previous.python?.description?.names, names != DataNames() else { return self }
+    return named(names)
+  }
+
+  /// In the order of their numbers; empty if the program does not name them.
+  package var classNames: [String] { description?.names.classes ?? [] }
+
+  /// The columns and classes, as far as they are known.
+  package var names: DataNames { description?.names ?? DataNames() }
+
+  package func named(_ names: DataNames) -> PythonModel {
+    var model = self
+    model.description?.names = names
+    return model
+  }
+
+  /// The number of optimizer steps that a script takes alone, with the data of `worker`; nil if it does not say, as
+  /// for a stream without a length. The script computes one gradient for this, in a process of its own.
+  /// A Flower app makes a dry run, and says how many rounds it has declared, and what will differ from Flower.
+  ///
+  /// - Throws: an error in the program, such as missing data.
+  package func stepsAlone(of worker: Int, in run: WorkloadRun) throws -> (steps: Int?, warnings: [String]) {
+    // Enough steps for any number of epochs, but few enough for a schedule that is computed in advance. The second
+    // local step shows whether an epoch has several.
+    let probe = WorkloadRun(
+      seed: run.seed, workers: run.workers, batch: run.batch, dataPath: run.dataPath, localSteps: 2, steps: 500_000,
+      threads: run.threads)
+    // An app goes on to serve afterwards, which saves a start.
+    let model = isFlowerApp ? self : withNewProcess()
+    defer { if !isFlowerApp { model.release() } }
+    let answer = try PythonWorker(worker, of: model, in: probe).firstAnswer(at: model.initialParameters(seed: run.seed))
+    return (answer.stepsAlone.flatMap { 1...NumberBounds.maxValue ~= $0 ? $0 : nil }, answer.warnings ?? [])
+  }
+
+  /// The fields of the section `model` that describe what the program trains. Empty if that is unknown.
+  package var descriptionFields: [String] {
+    guard let description else { return [] }
+    func list(_ tensors: some Sequence<ParameterShape>) -> String {
+      "{\(tensors.map { "\($0.name.yamlScalar): \($0.shape)" }.joined(separator: ", "))}"
+    }
+    return (description.hasOwnOptimizer ? ["optimizer: own"] : []) + (loop == .script ? ["loop: own"] : []) + [
+      "loss: \(description.loss.yamlScalar)", "tensors: \(list(tensors.dropLast(description.statistics)))",
+      "statistics: \(list(tensors.suffix(description.statistics)))",
+    ] + description.names.yaml
+  }
+
+  /// The same model with a new description by its program.
+  ///
+  /// - Throws: an error in the program.
+  package func redescribed(seed: UInt64) throws -> PythonModel {
+    var model = self
+    model.description = try program.describe(seed: seed)
+    return model
+  }
+
+  /// Sends `request` to the program, and returns its answer with the vector that it wrote. The model must be described.
+  func perform<Answer: Decodable>(
+    _ request: PythonRequest, seed: UInt64, at parameters: Vector? = nil
+  ) throws -> (answer: Answer, vector: Vector) {
+    guard let description else {
+      throw PythonError(program: program.path, problem: "its tensors are not known yet")
+    }
+    return try program.perform(request, seed: seed, training: description, at: parameters)
+  }
+}
+
+extension Workload {
+  /// This workload as a user's Python program, with its arguments, data and description; nil if it is built in.
+  public var python: PythonModel? { self as? PythonModel }
+
+  /// The path of the user's program; empty if the workload is built in.
+  public var sources: [String] { python.map { [$0.program.path] } ?? [] }
+}
+
+extension PythonModel: Workload {
+  /// The trained tensors, then the statistics.
+  public var tensors: [ParameterShape] { description?.tensors ?? [] }
+
+  /// The number of elements of the statistics.
+  public var statistics: Int { description?.statisticTensors.reduce(0) { $0 + $1.count } ?? 0 }
+
+  /// True if the program has buffers that affect the output.
+  public var usesStatistics: Bool { description?.statisticTensors.contains { !$0.isPlaceholder } ?? false }
+
+  /// True if the program has its own optimizer.
+  public var hasOwnOptimizer: Bool { description?.hasOwnOptimizer ?? false }
+
+  /// `script` if the program calls `byzsgd.join`.
+  public var loop: TrainingLoop { description?.loop ?? .node }
+
+  /// True if the topology or the program has described the tensors.
+  public var isDescribed: Bool { description != nil }
+
+  /// Starts the program, unless the tensors are known.
+  public func described(seed: UInt64) throws -> PythonModel { try isDescribed ? self : redescribed(seed: seed) }
+
+  /// Ends the program's process.
+  public func release() { program.stop() }
+
+  /// The program's initial parameters.
+  public func initialParameters(seed: UInt64) throws -> Vector {
+    let result: (answer: PythonAcknowledgement, vector: Vector) = try perform(PythonRequest(task: .start), seed: seed)
+    return result.vector
+  }
+
+  /// The source of the gradients that the program computes.
+  public func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
+    // The workers of a simulation share this model.
+    let model = try (run.common == nil ? self : forOneOfSeveralWorkers(seed: run.seed))
+    if let problem = missingFiles(trainingPaths: [run.dataPath], testPaths: []).first {
+      throw Failure(description: problem)
+    }
+    if run.common == nil || model.program !== program {
+      model.program.place(
+        output: run.output?.directory, log: run.output?.log, state: run.state?.path, threads: run.threads)
+    }
+    let worker = try PythonWorker(worker, of: model, in: run)
+    // Starts the program now, and not with the first gradient.
+    _ = try model.program.describe(seed: run.seed)
+    switch loop {
+    case .node: return ProgramGradients(worker)
+    case .script: return ScriptGradients(worker)
+    }
+  }
+
+  /// The worker's share after the program's first gradient. A private worker does not tell.
+  public func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? {
+    if partition == .equal || run.privacy != nil { return nil }
+    let start = try initialParameters(seed: run.seed)
+    let model = try forOneOfSeveralWorkers(seed: run.seed)
+    return try PythonWorker(worker, of: model, in: run).firstAnswer(at: start).examples
+  }
+
+  /// The data directories of a Flower app that do not exist. It would find its own files instead.
+  public func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] {
+    let paths = Set(trainingPaths.union(testPaths).map { $0 ?? dataPath })
+    return paths.filter { isFlowerApp && !isDirectory($0) }.sorted().map { "data: there is no directory \($0)" }
+  }
+
+  /// Nil, since only the program knows its examples.
+  public func violation(of poison: Poison) -> String? { nil }
+
+  /// The program's evaluation.
+  public func evaluator(in run: WorkloadRun) throws -> any Evaluator { PythonEvaluator(model: self, run: run) }
+
+  /// What the program trains. The program itself can differ between nodes.
+  public var digestInput: [String] {
+    guard let description else { return ["model python"] + partition.digestInput }
+    return partition.digestInput + ["model python loss \(description.loss) statistics \(description.statistics)"]
+      + (description.hasOwnOptimizer ? ["optimizer own"] : []) + (loop == .script ? ["loop own"] : [])
+      + tensors.map { "tensor \($0.name) \($0.shape)" } + description.names.yaml
+  }
+
+  /// The program with its tensors, so that a reader need not run it.
+  public var yaml: [String] {
+    let last = lastArguments.isEmpty ? [] : ["last_arguments: \(lastArguments.yamlList)"]
+    let fields = source.yaml + options.yaml + last + descriptionFields
+    return [
+      "model: {\(fields.joined(separator: ", "))}",
+      "data: {path: \(dataPath.yamlScalar), partition: \("\(partition)".yamlScalar)}",
+    ]
+  }
+}
+
+extension PythonModel: WorkloadKind {
+  package static let identifyingKeys = ["python", "flower"]
+  /// The keys that only a Flower app has.
+  package static let flowerKeys = FlowerScripts.keys + FlowerSettings.modelKeys
+  package static let keys =
+    identifyingKeys + flowerKeys + [
+      "loss", "optimizer", "loop", "tensors", "statistics", "processes", "arguments", "last_arguments",
+      "columns", "classes", "step_limit_ms",
+    ]
+  package static let hasData = true
+
+  package static var schema: JSONValue {
+    let shapes = JSONValue.mapping(from: ".*", to: .items(.integer(in: 1...Int(Int32.max))))
+    let written = " `byzsgd describe` writes it here.\(DigestScope.sentence)"
+    return [
+      "python": .anyText.described(
+        "The Python file with [your own model and data](../guides/own-models.md), which calls `byzsgd.train`, "
+          + "`byzsgd.join` or `byzsgd.tasks`. Each node runs its own copy, which must be beside the topology, in a "
+          + "subdirectory there, or named with `--code`."
+      ),
+      "flower": .anyText.described(
+        "The directory of [a Flower app](../guides/flower.md), in place of `python`. It must be that of the topology, "
+          + "be in it, or be named with `--code`. A round is a step, and by default each step is evaluated, saved and "
+          + "ends with a gather. Without `training.steps`, the run has the app's number of rounds."),
+      "server": .anyText.described(
+        "For [a Flower app of scripts](../guides/flower.md#scripts): the one that calls `start_server` or "
+          + "`start_simulation`, with its arguments, such as `server.py --rounds 3` or `-m app.server`."),
+      "client": .anyText.described(
+        "The script that calls `start_client`, such as `\"client.py --id {index}\"`. `{index}` is the worker's index, "
+          + "and `{count}` the number of workers. The `arguments` of the model and of the worker follow."),
+      "run_config": FlowerSettings.schema.described(
+        "For a Flower app: numbers, texts and booleans by name, which replace those of `[tool.flwr.app.config]`."),
+      "node_config": FlowerSettings.schema.described(
+        "For a Flower app: the `context.node_config` of all workers. By default, `partition-id` is the worker's index, "
+          + "and `num-partitions` the number of workers."),
+      "roles": FlowerSettings.schema.described(
+        "For a Flower app: `trained`, `statistic` or `counter` for [arrays whose names do not show their role]"
+          + "(../guides/flower.md#statistics-and-counters), by name or by a pattern such as `\"*.mean\"`."),
+      "processes": .integer(in: ProgramOptions.processCounts).described(
+        "For a program that calls `byzsgd.join`: each worker runs it under `torchrun` with this number of ranks."),
+      "step_limit_ms": .integer(in: ProgramOptions.stepLimits).described(
+        "A worker [restarts its program](../guides/failures.md#programs-that-fail) "
+          + "if that computes one step for longer, and a node gives up an evaluation that takes longer. Each site "
+          + "chooses its own limit. Default: none."),
+      "arguments": ProgramOptions.argumentsSchema.described("The program's command-line arguments, at all nodes."),
+      "last_arguments": ProgramOptions.argumentsSchema.described(
+        "Arguments that follow those of the model and of the node. What follows `--` in a command replaces them."),
+      "loss": .anyText.described("The name of the program's loss.\(written)"),
+      "optimizer": .choice(of: ["own"]).described("Set to `own` if the program has its own optimizer.\(written)"),
+      "loop": .choice(of: ["own"]).described(
+        "Set to `own` if the program has its own training loop, and calls `byzsgd.join`.\(written)"),
+      "tensors": shapes.described("The trained tensors: shapes by name.\(written)"),
+      "columns": .items(.items(.anyText)).described(
+        "For each table in an example, the [names of its columns](python-models.md#columns-and-classes).\(written)"),
+      "classes": .items(.anyText).described("The names of the classes, in the order of their numbers.\(written)"),
+      "statistics": shapes.described(
+        "Tensors that are measured and not trained, such as running means: shapes by name.\(written)"),
+    ]
+  }
+
+  package static func read(_ model: Section<String>, data: Field, directory: String) -> PythonModel? {
+    let section = Section<String>(data, known: ["dataset", "path", "partition", "validation"])
+    if section["validation"].value != nil {
+      section["validation"].report("a Python program has its own validation data; pass validate= there instead")
+    }
+    if section["dataset"].value != nil {
+      section["dataset"].report("a Python program loads its own data set; leave it out")
+    }
+    guard let source = source(in: model, directory: directory) else { return nil }
+    let isApp = source.isFlowerApp
+    let dataPath = section["path"].path(in: directory) ?? (isApp ? source.directory : directory)
+    let partition = DataPartition.read(section["partition"])
+    if isApp, partition != .equal { section["partition"].report("a Flower app divides its data itself; leave it out") }
+    for key in isApp ? ["processes"] : flowerKeys where model[key].value != nil {
+      model[key].report("applies only to a model with '\(isApp ? "python" : "flower")'")
+    }
+    var options = ProgramOptions(
+      arguments: model["arguments"], processes: model["processes"], stepLimit: model["step_limit_ms"])
+    options.settings = FlowerSettings.modelKeys.compactMap { FlowerSettings($0, in: model[$0]) }
+    var description: PythonDescription?
+    if model["tensors"].value == nil {
+      for key in ["loss", "optimizer", "loop", "statistics", "columns", "classes"] where model[key].value != nil {
+        model[key].report(
+          "has no effect without tensors; leave it out, or run byzsgd describe, which writes all of them")
+      }
+    } else {
+      let statistics = shapes(in: model["statistics"])
+      description = PythonDescription(
+        tensors: shapes(in: model["tensors"]) + statistics, statistics: statistics.count,
+        loss: model["loss"].text() ?? "loss",
+        hasOwnOptimizer: model["optimizer"].choice(of: [("own", true)]) ?? false,
+        loop: model["loop"].choice(of: [("own", TrainingLoop.script)]) ?? .node)
+      description?.names = DataNames(columns: model["columns"], classes: model["classes"])
+      if let problem = description?.problem { model["tensors"].report(problem) }
+    }
+    return PythonModel(
+      program: PythonProgram(source), dataPath: dataPath, description: description, partition: partition,
+      options: options, lastArguments: model["last_arguments"].programArguments())
+  }
+
+  private static func source(in model: Section<String>, directory: String) -> ProgramSource? {
+    if let app = model["flower"].path(in: directory) {
+      if app.hasSuffix(".py") {
+        return model["flower"].fail("must be the app's directory; name its scripts in model.server and model.client")
+      }
+      let isProjectFile = app.pathNames.last == ProgramSource.projectFile
+      return .flowerApp(directory: isProjectFile ? parentDirectory(of: app) : app, scripts: .read(model))
+    }
+    guard let path = model["python"].path(in: directory) else { return nil }
+    if path.hasSuffix(".py") { return .file(path) }
+    return model["python"].fail(
+      "must be a Python program, whose name ends in .py, not '\(path.shown())'; a Flower app goes into model.flower")
+  }
+
+  private static func shapes(in field: Field) -> [ParameterShape] {
+    field.entries(wanted: "shapes by name, such as {weight: [10, 784]}").map { entry in
+      let lengths = field.member(entry).items() ?? []
+      return ParameterShape(
+        name: entry.key, shape: lengths.map { $0.integer(in: 1...Int(Int32.max), defaultValue: 1) }, fanIn: 1)
+    }
+  }
+
+  package func check(_ model: Section<String>, workers: Int) {}
+}

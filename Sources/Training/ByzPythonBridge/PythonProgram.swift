@@ -1,0 +1,351 @@
+import ByzSchema
+import ByzNumerics
+import ByzPOSIX
+import ByzProtocol
+import ByzSystem
+import ByzText
+import Foundation
+
+/// A user's Python program, in its own process. Documentation/internals/program-protocol.md has the protocol.
+///
+/// The process starts when it is needed, and restarts after it died. Results depend on each request alone.
+final class PythonProgram: @unchecked Sendable {  // Safe: everything that changes is behind the lock.
+  let source: ProgramSource
+  let options: ProgramOptions
+  private let lock = NSLock()
+  private var running: Running?
+  /// `options`, with the directories of the node for which the program works.
+  private var placed: ProgramOptions
+  private var startCount = 0
+  /// Tasks that succeeded once. If the program dies at one of them, it is restarted. An exception would only occur
+  /// again.
+  private var succeeded: Set<PythonRequest.Task> = []
+
+  private struct Running {
+    let process: PythonProcess
+    let seed: UInt64
+    let description: PythonDescription
+    let memory: SlotFile
+    /// The names that the process has got. They can be too many to send with each request.
+    var names: DataNames?
+    /// Whether an error has ended the process. The other nodes of a simulation then need a new one.
+    var hasFailed = false
+  }
+
+  var path: String { source.path }
+
+  init(_ source: ProgramSource, _ options: ProgramOptions = ProgramOptions()) {
+    self.source = source
+    self.options = options
+    placed = options
+  }
+
+  /// How many processes have been started so far.
+  var starts: Int { lock.withLock { startCount } }
+
+  /// Starts the program with this `seed`, and returns what it trains.
+  func describe(seed: UInt64) throws -> PythonDescription {
+    try lock.withLock { try retrying(hasSucceeded: false) { try start(seed: seed).description } }
+  }
+
+  /// Whether the program accepts requests with a `Descent`; false if it has not been started.
+  var descends: Bool { lock.withLock { running?.process.descends ?? false } }
+
+  /// Whether the program draws its batches as `byzsgd.train` does; false if it has not been started.
+  var obeysPrivacy: Bool { lock.withLock { running?.process.protects ?? false } }
+
+  /// Whether the program may have test data; true if it has not been started.
+  var mayTest: Bool { lock.withLock { running?.process.tests ?? true } }
+
+  /// Whether the program may have validation data; true if it has not been started.
+  var mayValidate: Bool { lock.withLock { running?.process.validates ?? true } }
+
+  /// Whether the process runs.
+  var isRunning: Bool { lock.withLock { running?.process.isRunning ?? false } }
+
+  /// Why the process failed; nil if it runs, or has ended without an error.
+  var failure: PythonError? { lock.withLock { running?.process.failure } }
+
+  /// Ends the process. It restarts when it is needed again.
+  func stop() {
+    lock.withLock {
+      SlotFile.shared.withLock { if $0 === running?.memory { $0 = nil } }
+      running = nil
+    }
+  }
+
+  /// Ends a sandboxed program with a lasting working directory, which appears only then. It may still be writing there.
+  func publishOutput() {
+    lock.withLock {
+      guard let process = running?.process, process.isSandboxed, placed.workspace?.output != nil else { return }
+      let _: PythonAcknowledgement? = try? process.ask(["task": "end"], within: ChildProcess.saveTimeout)
+      running = nil
+    }
+  }
+
+  /// Sets these fields of the `Workspace`, if there is one, and ends a process that has others.
+  func place(output: String? = nil, log: String? = nil, state: String?, threads: Int = 1) {
+    var new = options
+    new.workspace?.output = output
+    new.workspace?.log = log
+    new.workspace?.state = state
+    new.workspace?.threads = threads
+    if lock.withLock({ exchange(&placed, with: new) != new }) { stop() }
+  }
+
+  /// Sends `request` to the program, and returns its answer with the vector that it wrote.
+  ///
+  /// - Parameters:
+  ///   - seed: the run's seed, from which the program makes its model.
+  ///   - description: what the program must train.
+  ///   - parameters: the model for the request, if it needs one.
+  /// - Throws: an error in the program, after a few attempts if it died at a task that succeeded before.
+  func perform<Answer: Decodable>(
+    _ request: PythonRequest, seed: UInt64, training description: PythonDescription, at parameters: Vector? = nil
+  ) throws -> (answer: Answer, vector: Vector) {
+    try lock.withLock {
+      // There is only one final model, so gradients show that the program works.
+      let hasSucceeded = succeeded.contains(request.task == .finish ? .gradient : request.task)
+      // Servers could provoke a lack of memory with a model, and learn about private examples from the delay. The run
+      // does not need an evaluation, and its result must not wait for several.
+      let mayExceedLimits = request.privacy == nil && (request.task == .gradient || request.limitMilliseconds == nil)
+      return try retrying(hasSucceeded: hasSucceeded, afterLimits: mayExceedLimits) {
+        let running = try start(seed: seed)
+        if let difference = description.difference(from: running.description) {
+          let advice =
+            "all nodes need the same model, whatever their arguments and data; see "
+            + "Documentation/reference/findings.md#errors-of-your-program"
+          throw PythonError(program: path, problem: "\(difference); \(advice)")
+        }
+        if request.descent != nil, !running.process.descends {
+          throw PythonError(program: path, problem: "its parameters have other types than before its restart")
+        }
+        if request.privacy != nil, !running.process.protects {
+          throw PythonError(program: path, problem: "training.privacy needs a program that calls byzsgd.train")
+        }
+        if request.balancesClasses == true, !running.process.protects {
+          throw PythonError(
+            program: path,
+            problem: "training.balance needs a program that calls byzsgd.train, as does training.public_examples; "
+              + "this one draws its own batches: leave the field out, and let it draw its classes equally often"
+          )
+        }
+        var request = request
+        if running.names != description.names { request.names = description.names }
+        self.running?.names = description.names
+        let result: (Answer, Vector) = try ask(request, at: parameters, of: running)
+        succeeded.insert(request.task)
+        return result
+      }
+    }
+  }
+
+  private static let maxAttempts = 3
+
+  /// Runs `body`. Repeats it in a new process if the program was killed, ran out of memory or time, or died at a task
+  /// that succeeded before.
+  ///
+  /// - Parameter afterLimits: whether to repeat it for lack of memory or time.
+  private func retrying<Result>(hasSucceeded: Bool, afterLimits: Bool = true, _ body: () throws -> Result) throws
+    -> Result
+  {
+    func mayPass(_ error: PythonError) -> Bool {
+      error.wasKilled || (error.hasDied && hasSucceeded) || (error.isOverLimit && afterLimits)
+    }
+    for _ in 1..<Self.maxAttempts {
+      do { return try body() } catch let error as PythonError where mayPass(error) {
+        running = nil
+        ProgramEvent.restarting(cause: "\(error)").send()
+      }
+    }
+    return try body()
+  }
+
+  private func ask<Answer: Decodable>(
+    _ request: PythonRequest, at parameters: Vector?, of running: Running
+  ) throws -> (Answer, Vector) {
+    let memory = running.memory
+    // A proposed program can keep whatever it gets, and open a read-only file again for writing. So it gets only
+    // copies, in memory that the node uses for nothing else, and the node copies the result before it uses it.
+    let isSandboxed = running.process.isSandboxed
+    func location(of vector: Vector) -> PythonRequest.Location? {
+      vector.file == nil ? memory.offset(of: vector).map { .offset($0) } : .attached
+    }
+    func makeVector(_ write: (UnsafeMutableBufferPointer<Float>) -> Void) throws -> Vector {
+      let vector: Vector? =
+        switch VectorStore.takes(4 * memory.count) ? VectorStore.current : nil {
+        case .some where !isSandboxed: Vector(uninitialized: memory.count, writing: write)
+        case let store? where store.settings.spillsVectors: store.makeVectorOnDisk(count: memory.count, write)
+        default: memory.makeVector(write)
+        }
+      if let vector, location(of: vector) != nil { return vector }
+      let problem = VectorStore.current?.failure ?? "out of memory for another vector of \(memory.count) elements"
+      throw PythonError(program: path, problem: problem)
+    }
+    // Vectors that the program can see already need not be copied.
+    let visible = try parameters.map(\.decoded).map { parameters in
+      try !isSandboxed && location(of: parameters) != nil
+        ? parameters
+        : makeVector { target in parameters.withUnsafeBufferPointer { _ = target.update(fromContentsOf: $0) } }
+    }
+    let result = try makeVector { _ in }
+    var request = request
+    request.parameters = visible.flatMap(location)
+    request.result = location(of: result)
+    if let store = VectorStore.current?.settings, store.spillsVectors {
+      request.scratch = isSandboxed ? placed.workspace?.state : store.directory
+    }
+    let files = [visible, result].compactMap { $0?.file?.path }
+    do {
+      let answer: Answer = try withExtendedLifetime(visible) {
+        try running.process.ask(request, attaching: files, within: request.limitMilliseconds)
+      }
+      return (answer, isSandboxed ? try copy(of: result) : result)
+    } catch let error as PythonError where !error.continues {
+      self.running?.hasFailed = true
+      throw error
+    }
+  }
+
+  /// Reads a file without its mapping, which would kill the node if the program has truncated the file.
+  private func copy(of result: Vector) throws -> Vector {
+    guard let file = result.file else { return result.withUnsafeBufferPointer { Vector($0) } }
+    defer { withExtendedLifetime(file) {} }
+    return try Vector(uninitialized: result.count) { elements in
+      guard try OwnedDescriptor(file.path).fill(UnsafeMutableRawBufferPointer(elements)) == file.bytes.count else {
+        throw PythonError(program: path, problem: "it has truncated the file of its result")
+      }
+    }
+  }
+
+  private func start(seed: UInt64) throws -> Running {
+    if let running, running.seed == seed, !running.hasFailed { return running }
+    // The new process needs the working directory of the previous one.
+    running = nil
+    let (process, description) = try PythonProcess.start(source, placed, seed: seed)
+    startCount += 1
+    ProgramEvent.started.send()
+    let memory = SlotFile(process.memory.rawValue, count: description.dimension)
+    // New vectors are allocated in this memory, so that they need not be copied. A proposed program must not see those
+    // of other nodes.
+    if !process.isSandboxed { SlotFile.shared.withLock { $0 = memory } }
+    let started = Running(process: process, seed: seed, description: description, memory: memory)
+    running = started
+    return started
+  }
+}
+
+extension PythonProgram: Hashable {
+  static func == (left: PythonProgram, right: PythonProgram) -> Bool { left.source == right.source }
+
+  func hash(into hasher: inout Hasher) { hasher.combine(path) }
+}
+
+/// What a program trains: its tensors and its loss.
+struct PythonDescription: Hashable, Sendable {
+  /// The trained tensors, then the statistics.
+  var tensors: [ParameterShape]
+  /// The number of tensors at the end that are statistics, such as running means.
+  var statistics: Int
+  var loss: String
+  /// See ``Workload/hasOwnOptimizer``.
+  var hasOwnOptimizer = false
+  var loop = TrainingLoop.node
+  /// The program compares these itself, since a topology also has names that only the data show.
+  var names = DataNames()
+
+  var dimension: Int { tensors.dimension }
+  var statisticTensors: ArraySlice<ParameterShape> { tensors.suffix(statistics) }
+
+  /// More elements than fit into any host's memory.
+  private static let maxElements = 1e11
+
+  /// About the maximum length of a key in YAML. The run's topology contains the names.
+  private static let maxKeyLength = 1000
+
+  /// Why the description is invalid, as the end of a sentence; nil if it is valid.
+  var problem: String? {
+    let elements = tensors.reduce(0) { $0 + $1.shape.reduce(1.0) { $0 * Double($1) } }
+    if tensors.count <= statistics || tensors.contains(where: { $0.shape.contains { $0 < 1 } }) {
+      return "must include a trained tensor, and each needs at least one element"
+    }
+    if tensors.contains(where: { $0.shape.contains { $0 > Int32.max } }) {
+      return "must have no dimension above \(Int32.max)"
+    }
+    var names: Set<String> = []
+    if let second = tensors.first(where: { !names.insert($0.name).inserted }) {
+      return "must have unique names, and two tensors are called '\(second.name.shown())'"
+    }
+    if let long = tensors.first(where: { $0.name.yamlScalar.unicodeScalars.count > Self.maxKeyLength }) {
+      return "must have shorter names than '\(long.name.shown())'"
+    }
+    return elements <= Self.maxElements ? nil : "must fit into memory, and not have more than 1e11 elements"
+  }
+
+  /// How another description differs, as a sentence about its program; nil if it does not.
+  func difference(from other: PythonDescription) -> String? {
+    if let (expected, found) = zip(tensors, other.tensors).first(where: { $0 != $1 }) {
+      return "its tensor \(found.text) must be \(expected.text), as in the topology"
+    }
+    if tensors.count != other.tensors.count || statistics != other.statistics {
+      return
+        "it has \(other.tensors.count - other.statistics) trained tensors and \(other.statistics) statistics, and must "
+        + "have \(tensors.count - statistics) and \(statistics), as in the topology"
+    }
+    if hasOwnOptimizer != other.hasOwnOptimizer {
+      return "it must have \(hasOwnOptimizer ? "its own" : "no") optimizer, as in the topology"
+    }
+    if loop != other.loop {
+      return "it must call \(loop.function), as in the topology"
+    }
+    return loss == other.loss ? nil : "its loss is \(other.loss) and must be \(loss), as in the topology"
+  }
+}
+
+extension PythonDescription: Decodable {
+  private enum Key: String, CodingKey {
+    case tensors, statistics, loss, hasOwnOptimizer = "moves", joins, names
+  }
+
+  /// Accepts invalid values, which `problem` reports.
+  init(from decoder: any Decoder) throws {
+    let fields = try decoder.container(keyedBy: Key.self)
+    let trained = try fields.decode([ParameterShape].self, forKey: .tensors)
+    let statistics = try fields.decode([ParameterShape].self, forKey: .statistics)
+    self.init(
+      tensors: trained + statistics, statistics: statistics.count, loss: try fields.decode(String.self, forKey: .loss),
+      hasOwnOptimizer: try fields.decodeIfPresent(Bool.self, forKey: .hasOwnOptimizer) ?? false,
+      loop: try fields.decodeIfPresent(Bool.self, forKey: .joins) == true ? .script : .node,
+      names: try fields.decodeIfPresent(DataNames.self, forKey: .names) ?? DataNames())
+  }
+}
+
+extension ParameterShape: Decodable {
+  /// Decodes `[name, [size, ...]]`.
+  public init(from decoder: any Decoder) throws {
+    var parts = try decoder.unkeyedContainer()
+    self.init(name: try parts.decode(String.self), shape: try parts.decode([Int].self), fanIn: 1)
+  }
+
+  fileprivate var text: String { "\(name) \(shape)" }
+}
+
+/// The reason why a program returned no result.
+struct PythonError: NodeError, CustomStringConvertible {
+  let program: String
+  /// An explanation, or Python's text of an exception.
+  let problem: String
+  var hasDied = false
+  /// Whether the process got SIGKILL, which comes from a user or from a system without free memory.
+  var wasKilled = false
+  /// Whether the program has run out of memory, or of the time for a step. A new process may succeed.
+  var isOverLimit = false
+  /// Whether the program says that a new process would fail in the same way.
+  var isFinal = false
+  /// Whether the process goes on to serve other nodes.
+  var continues = false
+
+  var nodeStatus: Int32 { isFinal ? ExitStatus.unrecoverable : wasKilled ? ExitStatus.temporary : ExitStatus.failed }
+
+  var description: String { "\(program): \(problem)" }
+}

@@ -1,0 +1,157 @@
+import ByzSchema
+import ByzNumerics
+import ByzProtocol
+import ByzSystem
+import ByzText
+import ByzModels
+
+/// A worker's requests to one process of its program, and the meaning of the answers.
+///
+/// `ProgramGradients` and `ScriptGradients` decide which process gets which request.
+final class PythonWorker {
+  struct Answer: Decodable {
+    /// Missing if the loss is infinite or NaN.
+    let loss: Double?
+    /// The worker's number of examples by class, or in total. Missing if the program has not divided a common data set.
+    let examples: [Int]?
+    let trainingExamples: Int?
+    let weight: Double?
+    let skippedExamples: Int?
+    /// How often this process has reset the optimizer.
+    let resets: Int?
+    let stepsAlone: Int?
+    /// Whether the program's own loop has ended early. It has then written no vector.
+    let hasLeft: Bool?
+    let validation: PythonEvaluator.Answer?
+    let warnings: [String]?
+    let epsilon: Double?
+    /// Whether the ledger lacks the beginning of the run, so that no `epsilon` can be stated.
+    let isEpsilonUnknown: Bool?
+
+    enum CodingKeys: String, CodingKey {
+      case loss, examples, validation, resets, warnings, epsilon, weight
+      case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
+      case isEpsilonUnknown = "is_epsilon_unknown", trainingExamples = "training_examples"
+    }
+  }
+
+  typealias Reply = (answer: Answer, vector: Vector)
+
+  let model: PythonModel
+  let index: Int
+  private(set) var run: WorkloadRun
+  private var validation: ValidationSchedule?
+  /// The resets of the optimizer that the program has reported, and the process that did.
+  private var reported = (resets: 0, start: 0)
+  /// Which of the program's processes has computed the previous gradient, as a value of its `starts`.
+  private var previousStart: Int?
+  /// See ``GradientSource/finalWarnings``.
+  private(set) var finalWarnings: [String] = []
+
+  /// - Throws: if the site does not permit such gradients.
+  init(_ index: Int, of model: PythonModel, in run: WorkloadRun) throws {
+    if !run.staysAtSite { try Ledger.admit(run.privacy?.settings) }
+    let session = run.common?.session
+    var run = run
+    run.privacy?.ledger = try Ledger.current().path
+    run.privacy?.session = session
+    self.model = model
+    self.index = index
+    self.run = run
+    validation = run.validation
+  }
+
+  /// Makes the request for a gradient. If it includes a validation, that is no longer due.
+  func makeRequest(step: Int, draw: Int = 0, poison: Poison? = nil, work: WorkSize? = nil) -> PythonRequest {
+    PythonRequest(
+      task: .gradient, threads: run.threads, worker: index, workers: run.workers, batch: work?.batch ?? run.batch,
+      step: step, draw: draw, localSteps: work?.localSteps ?? run.localSteps, fullBatch: run.batch,
+      fullLocalSteps: run.localSteps,
+      steps: run.steps * run.localSteps, poison: poison.map(PythonPoison.init),
+      validates: draw == 0 && validation?.isDue(before: step) == true,
+      state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
+      reproducible: run.isReproducible ? true : nil, privacy: run.privacy,
+      balancesClasses: run.balance == .classes ? true : nil, publicCount: run.publicExamples?.count,
+      publicPath: run.publicExamples?.path.map {
+        Confinement.location(of: "\(parentDirectory(of: model.program.path))/\($0)")
+      },
+      examplesPerRound: run.examplesPerRound,
+      maxTrainCalls: run.examplesPerRound == nil ? nil : TrainingParameters.maxTrainCalls,
+      staysAtSite: run.staysAtSite ? true : nil,
+      path: run.dataPath ?? model.dataPath, partition: (run.usesAllExamples ? .own : model.partition.kind).rawValue,
+      partitionValue: model.partition.value, limitMilliseconds: run.stepLimitMilliseconds)
+  }
+
+  func perform(_ request: PythonRequest, at parameters: Vector) throws -> Reply {
+    let reply: Reply = try model.perform(request, seed: run.seed, at: parameters)
+    if request.task == .finish || reply.answer.hasLeft == true { finalWarnings = reply.answer.warnings ?? [] }
+    return reply
+  }
+
+  /// Hands the program the last model that it gets, that of `step`, and returns its validation.
+  func finish(with parameters: Vector, of step: Int) throws -> Evaluation? {
+    var request = makeRequest(step: step)
+    request.task = .finish
+    if step == run.steps { request.validates = true }
+    request.savesState = request.savesState.map { _ in false }
+    return try perform(request, at: parameters).answer.validation?.evaluation(by: model.program.path)
+  }
+
+  /// What the program says of itself and its data with its first gradient.
+  func firstAnswer(at start: Vector) throws -> Answer {
+    var request = makeRequest(step: 0)
+    request.measuresLength = true
+    return try perform(request, at: start).answer
+  }
+
+  /// The sample in the reply to a request with this `draw` and `work`.
+  func sample(in reply: Reply, draw: Int, work: WorkSize?) throws -> GradientSample {
+    let answer = reply.answer
+    var gradient = reply.vector
+    if let work, work.localSteps < run.localSteps {
+      // Extrapolates the optimizer's steps, so that the vector is as long as other workers'.
+      gradient = gradient.dropLast(model.statistics).scaled(by: Float(run.localSteps) / Float(work.localSteps))
+        .joined(withLast: model.statistics, of: gradient)
+    }
+    var sample = GradientSample(
+      gradient: gradient, loss: answer.loss ?? .nan, skippedExamples: max(0, answer.skippedExamples ?? 0),
+      validation: try answer.validation?.evaluation(by: model.program.path))
+    sample.trainingExamples = answer.trainingExamples.flatMap { 1...NumberBounds.maxValue ~= $0 ? $0 : nil }
+    sample.warnings = answer.warnings ?? []
+    sample.weight = answer.weight
+    if run.isWeighted, sample.weight == nil, sample.trainingExamples == nil, previousStart == nil {
+      sample.warnings.append(
+        "it does not tell its number of training examples, so fedavg gives it the weight 1; see "
+          + "Documentation/reference/aggregation.md")
+    }
+    sample.epsilon = answer.isEpsilonUnknown == true ? Double.nan : answer.epsilon
+    // The program may be restarted while its node runs on.
+    if sample.epsilon != nil { run.privacy?.start = .resumed }
+    if run.common != nil, model.hasOwnOptimizer, let previousStart, previousStart != model.program.starts {
+      sample.warnings.append(
+        "its process was restarted, and a simulation saves no state, so its optimizer and local layers have begun "
+          + "anew; byzsgd launch would keep them")
+    }
+    previousStart = model.program.starts
+    if draw == 0 { sample.resets = newResets(in: answer) }
+    return sample
+  }
+
+  /// The resets since the previous answer. A restarted program counts from 0.
+  private func newResets(in answer: Answer) -> Int {
+    guard let resets = answer.resets, 0...NumberBounds.maxValue ~= resets else { return 0 }
+    let start = model.program.starts
+    defer { reported = (resets, start) }
+    return max(0, resets - (start == reported.start ? reported.resets : 0))
+  }
+}
+
+extension GradientSample {
+  /// The sample for a step that is repeated: without what must be reported only once.
+  var repeated: GradientSample {
+    var sample = GradientSample(gradient: gradient, loss: loss)
+    sample.trainingExamples = trainingExamples
+    sample.weight = weight
+    return sample
+  }
+}

@@ -1,0 +1,92 @@
+import ByzNumerics
+import ByzRunStore
+import Foundation
+import TestSupport
+import Testing
+
+@testable import CommandSupport
+
+/// What happens to nodes around the last step changes neither the outcome nor the exit status.
+@Suite(.serialized) struct EndOfRunTests {
+  private let directory = TemporaryDirectory()
+  private var files: RunFiles { RunFiles(path: directory["run"]) }
+
+  private func launch(_ topology: String, _ options: String...) throws -> Running {
+    try Running(["launch", directory.write(topology, to: "topology.yaml"), "--run-directory", files.path] + options)
+  }
+
+  /// The model is so large that a step takes longer than a signal.
+  private static let run = """
+    model: {analytic: quadratic, dimension: 200000}
+    training: {steps: 12}
+    servers: {count: 5, byzantine: 1}
+    workers: {count: 4, byzantine: 1}
+    """
+
+  /// Freezes `node` as soon as it has saved `step` or a later one. Returns false if its process has ended.
+  @discardableResult private func freeze(_ node: String, after step: Int) -> Bool {
+    let path = files.nodeDirectory(of: node)
+    let names = ["summary.json"] + (step...12).map { "checkpoint-\($0).safetensors" }
+    _ = eventually(in: files.path) { files.process(of: node) != nil }
+    _ = eventually(in: path) { names.contains { FileManager.default.fileExists(atPath: "\(path)/\($0)") } }
+    return files.process(of: node).map { kill($0, SIGSTOP) == 0 } ?? false
+  }
+
+  private func expectCertifiedModel(_ comment: Comment) throws {
+    #expect(try files.summary().outcome == .completed, comment)
+    let model = directory["model.safetensors"]
+    #expect(try Program.run("export", files.path, model).status == 0, comment)
+    #expect(try Program.run("verify", model, "\(files.path)/topology.yaml").status == 0, comment)
+  }
+
+  /// BYZSGD_ENDINGS is the number of runs. In each, a server and a worker are hit in one of the last three steps.
+  @Test(arguments: 0..<(ProcessInfo.processInfo.environment["BYZSGD_ENDINGS"].flatMap { UInt64($0) } ?? 2))
+  func eachEndingIsCompleted(number: UInt64) throws {
+    var generator = SeededGenerator(seed: testSeed + number)
+    let actions = [["kill"], ["restart"], ["restart"], ["pause", "300ms"], ["pause", "5s"]]
+    let plan = ["server-\(generator.index(below: 5))", "worker-\(generator.index(below: 4))"].map { node in
+      (node: node, step: 10 + generator.index(below: 3), action: actions[generator.index(below: actions.count)])
+    }
+    let run = try launch(Self.run, "--quiet")
+    let injections = try plan.sorted { $0.step < $1.step }.compactMap { node, step, action in
+      freeze(node, after: step) ? try Running(["inject", files.path, node] + action) : nil
+    }
+    let result = try run.wait()
+    for injection in injections { _ = try injection.wait() }
+    let comment: Comment = "seed \(testSeed + number), \(plan): \(result.errors)\(result.output)"
+    #expect(result.status == 0, comment)
+    try expectCertifiedModel(comment)
+  }
+
+  @Test func anInterruptOnlyEndsTheServiceOfALateNode() throws {
+    let run = try launch(Self.run + "\nquorum: {linger_ms: 600000}")
+    try #require(freeze("worker-3", after: 3))
+    #expect(run.waits(for: "still serving the final model to worker-3"), "\(run.seen)")
+    #expect(try files.summary().late == ["worker-3"])
+    run.process.interrupt()
+    if let process = files.process(of: "worker-3") { kill(process, SIGKILL) }
+    let result = try run.wait()
+    #expect(result.status == 0, "\(result)")
+    #expect(result.output.ranges(of: "completed: 12 steps").count == 1, "\(result)")
+    try expectCertifiedModel("\(result)")
+  }
+
+  @Test func aHungEvaluationEndsAtTheTimeLimit() throws {
+    _ = try directory.write(
+      """
+      import byzsgd, threading
+      for task in byzsgd.tasks(dict(w=[0.0])):
+          if task.gradient:
+              task.gradient["w"] = 1
+          elif task.server and task.parameters["w"][0] != 0:
+              threading.Event().wait()
+          task.answer(loss=1)
+      """, to: "own.py")
+    let result = try launch(
+      "{model: {python: own.py, step_limit_ms: 2000}, training: {steps: 2, evaluate_every: 2}, "
+        + "servers: {count: 1}, workers: {count: 1}}"
+    ).wait()
+    #expect(result.status == 0, "\(result)")
+    #expect(result.output.contains("took longer than step_limit_ms"), "\(result)")
+  }
+}
