@@ -16,7 +16,7 @@ import psutil
 import tomllib
 
 TOPOLOGIES = Path(__file__).resolve().parents[2] / "topologies"
-APP = TOPOLOGIES / "flower-app"
+APP = TOPOLOGIES / "examples/flower/flower-app"
 SITES = 7
 SHORT = 2
 LONG = 22
@@ -74,7 +74,7 @@ def measure(command):
 def main(program, repetitions):
     def ours(command):
         return lambda rounds: [
-            program, command, TOPOLOGIES / "flower.yaml", "--set", f"model.run_config.num-server-rounds={rounds}"
+            program, command, TOPOLOGIES / "examples/flower/flower.yaml", "--set", f"model.run_config.num-server-rounds={rounds}"
         ]  # fmt: skip
 
     commands = {

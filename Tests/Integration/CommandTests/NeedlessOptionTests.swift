@@ -25,7 +25,7 @@ import Testing
     let words = arguments.split(separator: " ").map { word in
       switch word {
       case "TOPOLOGY": Self.topology
-      case "PROGRAM": "\(Repository.root)/topologies/digits/digits.py"
+      case "PROGRAM": "\(Repository.root)/topologies/examples/digits/digits.py"
       default: String(word)
       }
     }

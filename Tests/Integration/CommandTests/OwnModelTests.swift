@@ -11,7 +11,7 @@ import Testing
 @Suite(.serialized) struct OwnModelTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
-  private let digits = "\(Repository.root)/topologies/digits"
+  private let digits = "\(Repository.root)/topologies/examples/digits"
 
   /// The Python process of `node`.
   private func program(of node: String) throws -> pid_t {
@@ -28,7 +28,7 @@ import Testing
   /// is killed. PyTorch can load the trained model.
   @Test func digitsWithAProgramKilled() throws {
     let run = try Running([
-      "launch", "\(digits).yaml", "--set", "training.steps=100", "--set", "training.evaluate_every=100",
+      "launch", "\(digits)/digits.yaml", "--set", "training.steps=100", "--set", "training.evaluate_every=100",
       "--set", "workers={count: 4, byzantine: 1}", "--set", "faults={server-4: reversed, worker-3: little-is-enough}",
       // Long enough to wait for the worker whose program restarts, even on a busy host.
       "--set", "quorum.linger_ms=60000",

@@ -2,8 +2,8 @@
 # Documentation/guides/privacy.md explains it.
 name: private
 seed: 1
-model: {python: digits/private.py}
-data: {path: ../Datasets/mnist}
+model: {python: private.py}
+data: {path: ../../../Datasets/mnist}
 training:
   steps: 300
   batch: 256

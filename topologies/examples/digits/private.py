@@ -1,4 +1,4 @@
-"""The network of the default job in PyTorch, which topologies/private.yaml trains with differential privacy.
+"""The network of the default job in PyTorch, which private.yaml trains with differential privacy.
 
 Nothing in the program is about privacy. The topology asks for it.
 """

@@ -3,7 +3,7 @@
 name: language-all
 seed: 1
 model: {python: language.py, arguments: [--all]}
-data: {path: ../Datasets/text}
+data: {path: ../../../Datasets/text}
 training:
   steps: 6
   local_steps: 3                  # of the program's own optimizer, before a worker sends how far it came

@@ -1,4 +1,4 @@
-"""A residual network with batch normalisation on CIFAR-10, in its own binary files. topologies/cifar.yaml trains it."""
+"""A residual network with batch normalisation on CIFAR-10, in its own binary files. cifar.yaml trains it."""
 
 import glob
 import gzip

@@ -2,7 +2,7 @@
 # Documentation/guides/slow-sites.md explains it.
 name: clinics
 model: {python: clinics.py}
-data: {path: ../Datasets/mnist}
+data: {path: ../../../Datasets/mnist}
 training: {steps: 200, batch: 32, learning_rate: 0.3}
 servers: {count: 5, byzantine: 1}
 workers: {count: 8, byzantine: 2}

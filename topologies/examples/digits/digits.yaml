@@ -2,8 +2,8 @@
 # Byzantine. Documentation/guides/own-models.md explains it.
 name: digits
 seed: 1
-model: {python: digits/digits.py}
-data: {path: ../Datasets/mnist}
+model: {python: digits.py}
+data: {path: ../../../Datasets/mnist}
 training:
   steps: 500
   batch: 32

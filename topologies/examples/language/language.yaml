@@ -3,7 +3,7 @@
 name: language
 seed: 1
 model: {python: language.py}
-data: {path: ../Datasets/text}
+data: {path: ../../../Datasets/text}
 training:
   steps: 10
   local_steps: 5                  # of the program's own optimizer, before a worker sends how far it came

@@ -1,8 +1,8 @@
 """A convolutional network on MNIST.
 
-topologies/digits.yaml trains it. This tries it alone:
+digits.yaml trains it. This tries it alone:
 
-    byzsgd try topologies/digits/digits.py --data Datasets/mnist --test-data Datasets/mnist
+    byzsgd try topologies/examples/digits/digits.py --data Datasets/mnist --test-data Datasets/mnist
 """
 
 import gzip

@@ -2,7 +2,7 @@
 
 It needs `pip install transformers`, and for adapters `peft`.
 
-topologies/language.yaml and language-all.yaml train it. `byzsgd export RUN DIRECTORY topologies/language.py` writes the
+language.yaml and language-all.yaml train it. `byzsgd export RUN DIRECTORY topologies/examples/language/language.py` writes the
 result as these libraries read it.
 """
 

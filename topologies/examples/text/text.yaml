@@ -3,7 +3,7 @@
 name: text
 seed: 1
 model: {python: text.py}
-data: {path: ../Datasets/text}
+data: {path: ../../../Datasets/text}
 training:
   steps: 50
   local_steps: 20                 # of the program's own optimizer, before a worker sends how far it came

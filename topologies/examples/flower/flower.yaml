@@ -2,6 +2,6 @@
 model:
   flower: flower-app
   run_config: {num-server-rounds: 10}
-data: {path: ../Datasets/mnist}
+data: {path: ../../../Datasets/mnist}
 servers: {count: 5, byzantine: 1}
 workers: {count: 7, byzantine: 2}
