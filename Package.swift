@@ -17,7 +17,7 @@ let linking = "\(Context.packageDirectory)/Sources/Tools/ByzCAPI/Linking"
 let package = Package(
   name: "byzsgd",
   products: [
-    .executable(name: "byzsgd", targets: ["byzsgd"]),
+    .executable(name: "byzsgd", targets: ["CLI"]),
     .library(name: "ByzAggregation", targets: ["ByzAggregation", "ByzNumerics", "ByzText"]),
     // libbyzsgd-rules.so, which the Python package calls.
     .library(name: "byzsgd-rules", type: .dynamic, targets: ["ByzCAPI"]),
@@ -66,47 +66,45 @@ let package = Package(
         .unsafeFlags(["-static-stdlib", "-L", linking, "-Xlinker", "--version-script=\(linking)/exports.map"])
       ]),
     .target(
-      name: "ByzPOSIX", dependencies: [.product(name: "SystemPackage", package: "swift-system")],
-      path: "Sources/Support/ByzPOSIX"),
-    .target(
-      name: "ByzSystem", dependencies: ["ByzPOSIX", "ByzText", "CProcess", logging], path: "Sources/Support/ByzSystem"),
-    .target(name: "ByzWeb", dependencies: ["ByzPOSIX", "ByzSystem"], path: "Sources/Support/ByzWeb"),
+      name: "ByzSystem",
+      dependencies: ["ByzText", "CProcess", logging, .product(name: "SystemPackage", package: "swift-system")],
+      path: "Sources/Support/ByzSystem"),
     .target(
       name: "ByzModels",
       dependencies: [
-        "ByzSchema", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzText", "CDNNL",
+        "ByzSchema", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzText", "CDNNL",
         "CKernels", "CZlib",
       ], path: "Sources/Training/ByzModels"),
     .target(
       name: "ByzPythonBridge",
       dependencies: [
-        "ByzAggregation", "ByzSchema", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzText", "ByzModels",
+        "ByzAggregation", "ByzSchema", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzText", "ByzModels",
         "CProcess",
       ], path: "Sources/Training/ByzPythonBridge", resources: [.copy("../../Python")]),
     .target(
-      name: "ByzCrypto", dependencies: ["ByzPOSIX", "ByzProtocol", "ByzText", "CSodium"],
+      name: "ByzCrypto", dependencies: ["ByzSystem", "ByzProtocol", "ByzText", "CSodium"],
       path: "Sources/Runtime/ByzCrypto"),
     .target(
       name: "ByzTopology",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzNumerics", "ByzPOSIX", "ByzProtocol",
+        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzNumerics", "ByzProtocol",
         "ByzPythonBridge",
         "ByzSystem", "ByzText", "ByzModels", "CSodium", "Yams",
       ], path: "Sources/Runtime/ByzTopology"),
     .target(
       name: "ByzTransport",
-      dependencies: ["ByzCrypto", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "CProcess", "CZeroMQ"],
+      dependencies: ["ByzCrypto", "ByzNumerics", "ByzSystem", "ByzProtocol", "CProcess", "CZeroMQ"],
       path: "Sources/Runtime/ByzTransport"),
     .target(
       name: "ByzMetrics",
       dependencies: [
-        "ByzAggregation", "ByzSchema", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzModels", logging,
+        "ByzAggregation", "ByzSchema", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzModels", logging,
       ], path: "Sources/Runtime/ByzMetrics"),
     .target(
       name: "ByzRunStore",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzMetrics", "ByzNumerics", "ByzPOSIX",
-        "ByzProtocol", "ByzPythonBridge", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels", "CZlib",
+        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzMetrics", "ByzNumerics", "ByzProtocol",
+        "ByzPythonBridge", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels", "CZlib",
         logging,
       ], path: "Sources/Runtime/ByzRunStore", resources: [.embedInCode("../../Python/byzsgd/VERSION")]),
     .target(
@@ -114,20 +112,20 @@ let package = Package(
       dependencies: [
         "ByzAggregation", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPythonBridge", "ByzRunStore", "ByzSystem",
         "ByzText",
-        "ByzTopology", "ByzTransport", "ByzWeb", "ByzModels",
+        "ByzTopology", "ByzTransport", "ByzModels",
       ], path: "Sources/Tools/ByzReport"),
     .target(
       name: "ByzNode",
       dependencies: [
-        "ByzAdversary", "ByzCrypto", "ByzMetrics", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzPythonBridge",
+        "ByzAdversary", "ByzCrypto", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPythonBridge",
         "ByzRunStore",
-        "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzModels", logging,
+        "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels", logging,
       ], path: "Sources/Runtime/ByzNode"),
     .target(
       name: "ByzLaunch",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzPOSIX", "ByzProtocol", "ByzPythonBridge",
-        "ByzRunStore", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzModels",
+        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzProtocol", "ByzPythonBridge",
+        "ByzRunStore", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels",
         "CProcess", "Yams",
       ], path: "Sources/Tools/ByzLaunch"),
     .target(
@@ -153,21 +151,16 @@ let package = Package(
     .target(
       name: "ByzCommands",
       dependencies: [
-        "ByzSchema", "ByzCrypto", "ByzLaunch", "ByzProtocol", "ByzPythonBridge", "ByzRunStore", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzModels", argumentParser,
-      ], path: "Sources/Tools/ByzCommands"),
-    .executableTarget(
-      name: "byzsgd",
-      dependencies: [
-        "ByzAdversary", "ByzCommands", "ByzSchema", "ByzCrypto", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzPOSIX",
-        "ByzProtocol", "ByzPythonBridge", "ByzRunStore", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem",
+        "ByzAdversary", "ByzSchema", "ByzCrypto", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzProtocol",
+        "ByzPythonBridge", "ByzRunStore", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem",
         "ByzText",
-        "ByzTopology", "ByzTransport", "ByzWeb", "ByzModels", argumentParser, logging,
-      ]),
+        "ByzTopology", "ByzTransport", "ByzModels", argumentParser, logging,
+      ], path: "Sources/Tools/ByzCommands"),
+    .executableTarget(name: "CLI", dependencies: ["ByzCommands"]),
     .executableTarget(
       name: "byzsgd-bench",
       dependencies: [
-        "ByzAggregation", "ByzCommands", "ByzCrypto", "ByzLaunch", "ByzNumerics", "ByzPOSIX", "ByzProtocol",
+        "ByzAggregation", "ByzCommands", "ByzCrypto", "ByzLaunch", "ByzNumerics", "ByzProtocol",
         "ByzPythonBridge", "ByzRunStore", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "CZeroMQ",
         argumentParser,
       ], path: "Tests/Benchmarks/byzsgd-bench"),
@@ -189,7 +182,6 @@ let package = Package(
       path: "Tests/Core/ByzAdversaryTests"),
     .testTarget(
       name: "ByzSystemTests", dependencies: ["ByzSystem", "TestSupport"], path: "Tests/Support/ByzSystemTests"),
-    .testTarget(name: "ByzWebTests", dependencies: ["ByzSystem", "ByzWeb"], path: "Tests/Support/ByzWebTests"),
     .testTarget(
       name: "ByzModelsTests",
       dependencies: ["ByzAggregation", "ByzNumerics", "ByzText", "ByzModels", "CZlib", "TestSupport"],
@@ -227,12 +219,12 @@ let package = Package(
       name: "ByzReportTests",
       dependencies: [
         "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzReport", "ByzSystem", "ByzText", "ByzTopology",
-        "ByzWeb", "ByzModels", "TestSupport",
+        "ByzModels", "TestSupport",
       ], path: "Tests/Tools/ByzReportTests"),
     .testTarget(
       name: "ByzNodeTests",
       dependencies: [
-        "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzSystem", "ByzTopology", "ByzTransport", "ByzWeb",
+        "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzSystem", "ByzTopology", "ByzTransport",
         "TestSupport", logging,
       ], path: "Tests/Runtime/ByzNodeTests"),
     .testTarget(
@@ -258,7 +250,7 @@ let package = Package(
       name: "FuzzingTests", dependencies: fuzzed + ["TestSupport"], path: "Tests/Integration/FuzzingTests",
       exclude: ["Fuzzer", "Corpus"]),
     .testTarget(
-      name: "CommandSupport", dependencies: ["ByzCrypto", "ByzProtocol", "ByzRunStore", "TestSupport", "byzsgd"],
+      name: "CommandSupport", dependencies: ["ByzCrypto", "ByzProtocol", "ByzRunStore", "TestSupport", "CLI"],
       path: "Tests/Integration/CommandSupport"),
     .testTarget(
       name: "SmokeTests", dependencies: ["ByzRunStore", "CommandSupport", "TestSupport"],
@@ -317,9 +309,9 @@ if Context.environment["BYZSGD_FUZZ"] == "1" {
 /// These read topologies, keep records, call the system, and talk to Python and to people, which is fast enough without
 /// optimization. Optimizing them would take longer than building all the rest.
 let unoptimized = [
-  "ByzSchema", "ByzSystem", "ByzWeb", "ByzPythonBridge", "ByzCrypto", "ByzTopology", "ByzRunStore", "ByzReport",
+  "ByzSchema", "ByzSystem", "ByzPythonBridge", "ByzCrypto", "ByzTopology", "ByzRunStore", "ByzReport",
   "ByzLaunch",
-  "ByzSwarm", "ByzSweep", "ByzCommands", "byzsgd",
+  "ByzSwarm", "ByzSweep", "ByzCommands", "CLI",
 ]
 
 /// SwiftPM passes `-g` after a target's flags, and the compiler's frontend gets its own flags later still. A debug

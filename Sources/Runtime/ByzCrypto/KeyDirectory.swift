@@ -1,4 +1,4 @@
-import ByzPOSIX
+import ByzSystem
 import Glibc
 
 /// A directory of nodes' secret keys: `server-0.secret` and so on, each readable only by its owner.

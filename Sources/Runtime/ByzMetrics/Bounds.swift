@@ -1,5 +1,5 @@
-import ByzProtocol
 import ByzModels
+import ByzProtocol
 
 /// Checks of numbers and names from an untrusted host. What passes may be false, but it can be summed and shown.
 package enum Bounds {

@@ -1,5 +1,5 @@
-import ByzProtocol
 import ByzModels
+import ByzProtocol
 import Foundation
 
 extension MetricsLine {

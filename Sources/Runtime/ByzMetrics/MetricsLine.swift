@@ -1,7 +1,7 @@
-import ByzSchema
-import ByzProtocol
-import ByzSystem
 import ByzModels
+import ByzProtocol
+import ByzSchema
+import ByzSystem
 import Foundation
 
 /// A line of a node's `metrics.jsonl`, a JSON object.

@@ -1,4 +1,3 @@
-import ByzPOSIX
 import ByzSystem
 import Foundation
 import Logging

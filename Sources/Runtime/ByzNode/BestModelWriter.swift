@@ -1,6 +1,6 @@
+import ByzModels
 import ByzNumerics
 import ByzRunStore
-import ByzModels
 import Logging
 import Synchronization
 

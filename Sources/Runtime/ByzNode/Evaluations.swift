@@ -1,8 +1,8 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzRunStore
 import ByzTopology
-import ByzModels
 import Logging
 
 /// A server's evaluations: one at a time, on a thread of low priority. Of the requests that arrive meanwhile, only the

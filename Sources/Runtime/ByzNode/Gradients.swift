@@ -1,9 +1,9 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
 import ByzTopology
-import ByzModels
 
 /// A worker's gradients, which a thread of their own computes. The results arrive in the mailbox.
 final class Gradients {

@@ -1,5 +1,5 @@
 import ByzProtocol
-import ByzWeb
+import ByzSystem
 import Foundation
 import Synchronization
 

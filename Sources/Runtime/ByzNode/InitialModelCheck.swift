@@ -1,8 +1,8 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
 import ByzTopology
-import ByzModels
 import Logging
 
 /// Warns in a worker's log, once for each server, if that starts from an unexpected model.

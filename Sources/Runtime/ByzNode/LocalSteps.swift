@@ -1,7 +1,7 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzTopology
-import ByzModels
 
 extension GradientPlan {
   /// The source of `worker`'s gradients, on its share of the examples. Loads them, or starts the user's program.

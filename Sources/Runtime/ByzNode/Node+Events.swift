@@ -1,3 +1,4 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
@@ -6,7 +7,6 @@ import ByzSystem
 import ByzText
 import ByzTopology
 import ByzTransport
-import ByzModels
 import Logging
 
 /// What arrives from the links, the timers and the other threads.

@@ -1,5 +1,6 @@
 import ByzCrypto
 import ByzMetrics
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
@@ -8,8 +9,6 @@ import ByzSystem
 import ByzText
 import ByzTopology
 import ByzTransport
-import ByzWeb
-import ByzModels
 import Foundation
 import Logging
 

@@ -1,10 +1,10 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
 import ByzRunStore
 import ByzSystem
 import ByzTransport
-import ByzModels
 import Foundation
 import Synchronization
 

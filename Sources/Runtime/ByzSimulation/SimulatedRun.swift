@@ -1,15 +1,15 @@
 import ByzMetrics
+import ByzModels
 import ByzNode
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
-import ByzRunStore
 import ByzReport
+import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
 import ByzTransport
-import ByzModels
 import Foundation
 
 /// Runs a topology in this process under virtual time. It writes the same run directory and summary as a launcher.

@@ -1,10 +1,10 @@
 import ByzAdversary
 import ByzAggregation
+import ByzModels
 import ByzNode
 import ByzProtocol
 import ByzSystem
 import ByzTopology
-import ByzModels
 
 /// The training of a run with only one site's workers, under a trusted server that averages.
 ///

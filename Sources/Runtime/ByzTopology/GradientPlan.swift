@@ -1,5 +1,5 @@
-import ByzProtocol
 import ByzModels
+import ByzProtocol
 
 /// Which part of the program computes a step's gradients, applies weight decay and clipping, and determines the
 /// servers' step size. Decided only here, for all kinds of models.

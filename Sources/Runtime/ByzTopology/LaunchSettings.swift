@@ -1,6 +1,6 @@
+import ByzModels
 import ByzSchema
 import ByzText
-import ByzModels
 
 /// What `launch` takes along to other hosts: the section `launch` of a topology.
 package struct LaunchSettings: Hashable, Codable, Sendable {

@@ -1,7 +1,7 @@
+import ByzModels
 import ByzSchema
 import ByzSystem
 import ByzText
-import ByzModels
 import Foundation
 
 /// The files of a program, rule or attack that travels: to sites, to hosts, to pods or to the runs of a sweep.

@@ -1,7 +1,7 @@
+import ByzModels
 import ByzSchema
 import ByzSystem
 import ByzText
-import ByzModels
 
 /// The length of a run that equals a script alone, or a Flower app.
 package enum ScriptLength {

@@ -1,6 +1,6 @@
+import ByzModels
 import ByzSystem
 import ByzText
-import ByzModels
 import Foundation
 
 /// A private copy of the directory of a proposed program, with the hash of each file.

@@ -1,6 +1,6 @@
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
-import ByzModels
 
 /// The settings that make the updates of different sites alike.
 extension Topology {

@@ -1,12 +1,12 @@
 import ByzAdversary
 import ByzAggregation
-import ByzSchema
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
+import ByzSchema
 import ByzSystem
 import ByzText
-import ByzModels
 import Foundation
 
 /// A Python file or Flower app that a topology names and nodes execute: a program, a rule or an attack.

@@ -1,6 +1,6 @@
 import ByzAggregation
-import ByzSchema
 import ByzProtocol
+import ByzSchema
 import ByzSystem
 import ByzText
 import CSodium

@@ -1,8 +1,8 @@
 import ByzAggregation
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
 import ByzText
-import ByzModels
 
 /// How the nodes start a Python program.
 extension Topology {

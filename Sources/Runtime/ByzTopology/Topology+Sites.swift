@@ -1,9 +1,9 @@
-import ByzSchema
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
+import ByzSchema
 import ByzSystem
 import ByzText
-import ByzModels
 
 extension Topology {
   /// The nodes of `site`, or of only one of its hosts if it has the form `SITE/HOST`; all if it is nil.

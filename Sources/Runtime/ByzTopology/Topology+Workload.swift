@@ -1,8 +1,8 @@
 import ByzAdversary
-import ByzSchema
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
-import ByzModels
+import ByzSchema
 
 extension Topology {
   /// The nodes that share a host with `node`, as far as the topology tells, and that node.

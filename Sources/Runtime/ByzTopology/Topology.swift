@@ -1,9 +1,9 @@
 import ByzAdversary
 import ByzAggregation
 import ByzCrypto
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
-import ByzModels
 
 /// A validated description of a run.
 ///

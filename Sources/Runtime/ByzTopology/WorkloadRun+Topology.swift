@@ -1,8 +1,8 @@
 import ByzAdversary
 import ByzAggregation
+import ByzModels
 import ByzProtocol
 import ByzSystem
-import ByzModels
 
 extension WorkloadRun {
   /// What a workload must know of the run and of `node`, which gets its share of this host's processors.

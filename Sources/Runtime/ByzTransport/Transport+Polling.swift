@@ -1,5 +1,5 @@
-import ByzPOSIX
 import ByzProtocol
+import ByzSystem
 import CZeroMQ
 import Glibc
 

@@ -1,4 +1,4 @@
-import ByzPOSIX
+import ByzSystem
 import Glibc
 
 /// Ends a node's wait for the network from any thread.

@@ -1,6 +1,6 @@
 import ByzAggregation
-import ByzSchema
 import ByzNumerics
+import ByzSchema
 import ByzText
 import Glibc
 

@@ -1,7 +1,7 @@
 import ByzAdversary
 import ByzAggregation
-import ByzSchema
 import ByzNumerics
+import ByzSchema
 import ByzText
 
 /// Writes the rules, pre-aggregations and attacks, as JSON.

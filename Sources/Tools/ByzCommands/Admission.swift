@@ -1,12 +1,12 @@
 import ByzCrypto
 import ByzLaunch
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
 import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 
 /// Decides for every command whether and how a program runs, before any of its code does.

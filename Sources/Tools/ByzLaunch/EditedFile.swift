@@ -1,4 +1,3 @@
-import ByzPOSIX
 import ByzRunStore
 import ByzSystem
 import Foundation

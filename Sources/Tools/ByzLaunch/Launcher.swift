@@ -1,6 +1,6 @@
 import ByzProtocol
-import ByzRunStore
 import ByzReport
+import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology

@@ -1,7 +1,6 @@
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
-import ByzWeb
 import Foundation
 
 /// How nodes are started and restarted.

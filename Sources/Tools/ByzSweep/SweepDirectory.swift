@@ -1,8 +1,8 @@
-import ByzSchema
 import ByzMetrics
 import ByzPythonBridge
-import ByzRunStore
 import ByzReport
+import ByzRunStore
+import ByzSchema
 import ByzSystem
 import ByzText
 import ByzTopology

@@ -1,5 +1,5 @@
-import ByzSchema
 import ByzNumerics
+import ByzSchema
 import ByzText
 
 /// How training examples are divided among the workers, including Byzantine ones.

@@ -1,9 +1,9 @@
-import ByzText
-import Foundation
-import ByzSystem
-import ByzSchema
 import ByzNumerics
 import ByzProtocol
+import ByzSchema
+import ByzSystem
+import ByzText
+import Foundation
 
 /// The model that a run trains, with its data.
 ///

@@ -1,5 +1,5 @@
-import ByzSystem
 import ByzModels
+import ByzSystem
 import Foundation
 
 extension Ledger {

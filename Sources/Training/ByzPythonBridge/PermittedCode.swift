@@ -1,5 +1,5 @@
-import ByzText
 import ByzModels
+import ByzText
 import Synchronization
 
 /// The Python files that this process may execute.

@@ -1,6 +1,6 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
-import ByzModels
 
 /// The gradients of a program that calls `byzsgd.train`. One process computes any step and any draw.
 final class ProgramGradients: DescendingSource {

@@ -1,6 +1,6 @@
+import ByzModels
 import ByzNumerics
 import ByzText
-import ByzModels
 
 /// Lets a user's program measure models.
 struct PythonEvaluator: Evaluator {

@@ -1,5 +1,5 @@
-import ByzNumerics
 import ByzModels
+import ByzNumerics
 
 extension PythonModel {
   private struct SurveyAnswer: Decodable {

@@ -1,9 +1,9 @@
-import ByzSchema
+import ByzModels
 import ByzNumerics
 import ByzProtocol
+import ByzSchema
 import ByzSystem
 import ByzText
-import ByzModels
 
 /// A model and its data, defined by a user's Python program or Flower app.
 ///

@@ -1,7 +1,6 @@
-import ByzSchema
 import ByzNumerics
-import ByzPOSIX
 import ByzProtocol
+import ByzSchema
 import ByzSystem
 import ByzText
 import Foundation

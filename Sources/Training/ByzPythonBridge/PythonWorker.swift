@@ -1,9 +1,9 @@
-import ByzSchema
+import ByzModels
 import ByzNumerics
 import ByzProtocol
+import ByzSchema
 import ByzSystem
 import ByzText
-import ByzModels
 
 /// A worker's requests to one process of its program, and the meaning of the answers.
 ///

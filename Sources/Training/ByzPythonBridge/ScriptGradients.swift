@@ -1,6 +1,6 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
-import ByzModels
 import Glibc
 
 /// The gradients of a script that calls `byzsgd.join`. Its loop draws one mini-batch for each step, and only goes

@@ -1,10 +1,10 @@
 import ByzAdversary
 import ByzAggregation
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzText
 import ByzTopology
-import ByzModels
 
 extension Swarm {
   /// The random scenario of `seed`: a small run with faults and a hostile schedule, within the declared bounds.

@@ -1,9 +1,9 @@
 import ByzAdversary
 import ByzAggregation
+import ByzModels
 import ByzProtocol
 import ByzSimulation
 import ByzTopology
-import ByzModels
 
 extension Swarm {
   /// The random synchronous scenario of `seed`. In half of the scenarios Delta holds and faulty nodes treat all

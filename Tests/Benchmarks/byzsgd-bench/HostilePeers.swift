@@ -1,5 +1,5 @@
 import ByzCrypto
-import ByzPOSIX
+import ByzSystem
 import ByzTopology
 import CZeroMQ
 import Foundation

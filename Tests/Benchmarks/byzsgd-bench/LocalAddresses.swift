@@ -1,5 +1,4 @@
 import ByzCrypto
-import ByzPOSIX
 import ByzSystem
 import Foundation
 

@@ -1,7 +1,7 @@
 import ByzAggregation
 import ByzNumerics
-@testable import ByzProtocol
 import Synchronization
+@testable import ByzProtocol
 
 /// Signs without a key. Every signature except 0 is genuine.
 struct StubSigner: Signer {

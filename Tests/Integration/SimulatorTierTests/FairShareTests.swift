@@ -1,8 +1,8 @@
 import ByzAdversary
 import ByzAggregation
+import ByzModels
 import ByzProtocol
 import ByzTopology
-import ByzModels
 import Testing
 
 @testable import ByzSimulation

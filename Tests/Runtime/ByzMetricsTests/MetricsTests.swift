@@ -1,8 +1,7 @@
+import ByzModels
 import ByzNumerics
-import ByzPOSIX
 import ByzProtocol
 import ByzSystem
-import ByzModels
 import Foundation
 import TestSupport
 import Testing

@@ -1,4 +1,4 @@
-import ByzWeb
+import ByzSystem
 import Testing
 
 @testable import ByzNode

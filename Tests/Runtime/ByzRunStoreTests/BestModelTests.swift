@@ -1,9 +1,9 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzReport
 import ByzSystem
 import ByzTopology
-import ByzModels
 import Foundation
 import TestSupport
 import Testing

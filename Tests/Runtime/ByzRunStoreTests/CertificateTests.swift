@@ -1,9 +1,9 @@
 import ByzCrypto
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 import TestSupport
 import Testing

@@ -1,6 +1,6 @@
+import ByzModels
 import ByzNumerics
 import ByzTopology
-import ByzModels
 import Foundation
 import TestSupport
 import Testing

@@ -1,9 +1,9 @@
 import ByzMetrics
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzTopology
-import ByzModels
 import Foundation
 import TestSupport
 import Testing

@@ -1,7 +1,7 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzTopology
-import ByzModels
 import Foundation
 import TestSupport
 import Testing

@@ -1,5 +1,5 @@
-import ByzNumerics
 import ByzModels
+import ByzNumerics
 import Foundation
 import TestSupport
 import Testing

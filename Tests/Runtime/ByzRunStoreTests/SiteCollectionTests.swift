@@ -1,5 +1,4 @@
 import ByzNumerics
-import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzTopology

@@ -1,14 +1,14 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzTopology
-import ByzModels
 import Foundation
 import TestSupport
 import Testing
 
-@testable import ByzRunStore
 @testable import ByzReport
+@testable import ByzRunStore
 
 /// Every value in the summary is calculated by hand here.
 @Suite struct SummaryTests {

@@ -6,8 +6,8 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import ByzRunStore
 @testable import ByzReport
+@testable import ByzRunStore
 
 /// Pulled and rejected models in the summaries of a synchronous run.
 @Suite struct SynchronousSummaryTests {

@@ -1,11 +1,11 @@
 import ByzAggregation
+import ByzModels
 import ByzNode
 import ByzNumerics
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
 import ByzTopology
-import ByzModels
 import Foundation
 import TestSupport
 import Testing

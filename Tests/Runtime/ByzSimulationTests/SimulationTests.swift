@@ -1,10 +1,10 @@
 import ByzAdversary
 import ByzAggregation
+import ByzModels
 import ByzNode
 import ByzNumerics
 import ByzProtocol
 import ByzTopology
-import ByzModels
 import Testing
 
 @testable import ByzSimulation

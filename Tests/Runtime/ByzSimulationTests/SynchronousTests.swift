@@ -1,9 +1,9 @@
 import ByzAdversary
 import ByzAggregation
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzTopology
-import ByzModels
 import Testing
 
 @testable import ByzSimulation

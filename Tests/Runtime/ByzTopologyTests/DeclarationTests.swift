@@ -1,5 +1,5 @@
-import ByzSchema
 import ByzProtocol
+import ByzSchema
 import Foundation
 import Testing
 

@@ -1,6 +1,6 @@
+import ByzModels
 import ByzProtocol
 import ByzReport
-import ByzModels
 import TestSupport
 import Testing
 

@@ -1,7 +1,7 @@
-import ByzSchema
+import ByzModels
 import ByzPythonBridge
 import ByzReport
-import ByzModels
+import ByzSchema
 import Testing
 
 @testable import ByzTopology

@@ -1,7 +1,7 @@
 import ByzAdversary
-import ByzSchema
-import ByzProtocol
 import ByzModels
+import ByzProtocol
+import ByzSchema
 import Testing
 
 @testable import ByzTopology

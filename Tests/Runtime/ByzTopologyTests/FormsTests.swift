@@ -1,9 +1,9 @@
 import ByzAdversary
 import ByzAggregation
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzText
-import ByzModels
 import Testing
 
 @testable import ByzTopology

@@ -1,5 +1,5 @@
-import ByzProtocol
 import ByzModels
+import ByzProtocol
 import Testing
 
 @testable import ByzTopology

@@ -1,9 +1,9 @@
-import ByzSchema
+import ByzModels
 import ByzNumerics
 import ByzProtocol
+import ByzSchema
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 import Testing
 

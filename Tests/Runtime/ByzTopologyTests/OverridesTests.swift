@@ -1,6 +1,6 @@
 import ByzAdversary
-import ByzProtocol
 import ByzModels
+import ByzProtocol
 import Testing
 
 @testable import ByzTopology

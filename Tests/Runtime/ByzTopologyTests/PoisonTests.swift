@@ -1,6 +1,6 @@
+import ByzModels
 import ByzProtocol
 import ByzTopology
-import ByzModels
 import Testing
 
 @Suite struct PoisonTests {

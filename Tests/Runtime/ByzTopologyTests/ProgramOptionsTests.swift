@@ -1,7 +1,7 @@
-import ByzSchema
-import ByzProtocol
-import ByzTopology
 import ByzModels
+import ByzProtocol
+import ByzSchema
+import ByzTopology
 import Testing
 
 /// The arguments and the processes of a Python program.

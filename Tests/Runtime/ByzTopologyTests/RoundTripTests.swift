@@ -1,11 +1,11 @@
 import ByzAdversary
 import ByzAggregation
-import ByzSchema
 import ByzCrypto
+import ByzModels
 import ByzNumerics
 import ByzProtocol
+import ByzSchema
 import ByzText
-import ByzModels
 import Testing
 
 @testable import ByzTopology

@@ -1,6 +1,6 @@
+import ByzModels
 import ByzSchema
 import ByzText
-import ByzModels
 import Foundation
 import TestSupport
 import Testing

@@ -1,8 +1,8 @@
 import ByzCrypto
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
-import ByzModels
 import Testing
 
 @testable import ByzTopology

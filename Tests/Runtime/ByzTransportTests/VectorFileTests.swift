@@ -1,5 +1,5 @@
 import ByzNumerics
-import ByzPOSIX
+import ByzSystem
 import Foundation
 import TestSupport
 import Testing

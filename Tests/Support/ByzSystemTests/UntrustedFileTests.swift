@@ -1,4 +1,3 @@
-import ByzPOSIX
 import Foundation
 import TestSupport
 import Testing

@@ -3,8 +3,8 @@ import ByzProtocol
 import ByzTopology
 import Testing
 
-@testable import ByzRunStore
 @testable import ByzReport
+@testable import ByzRunStore
 
 /// Five servers and seven workers have made a step in each second until the time 100.
 @Suite struct DiagnosisTests {

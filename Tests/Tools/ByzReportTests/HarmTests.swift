@@ -6,8 +6,8 @@ import ByzTopology
 import Foundation
 import Testing
 
-@testable import ByzRunStore
 @testable import ByzReport
+@testable import ByzRunStore
 
 /// What the summary and the page say about a run that was harmed: one server, and four workers of which one may attack.
 @Suite struct HarmTests {

@@ -4,8 +4,8 @@ import ByzTopology
 import Foundation
 import Testing
 
-@testable import ByzRunStore
 @testable import ByzReport
+@testable import ByzRunStore
 
 @Suite struct HistoryTests {
   @Test func ofALongRunSomeStepsAreKept() throws {

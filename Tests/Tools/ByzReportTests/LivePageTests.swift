@@ -3,7 +3,7 @@ import Foundation
 import Testing
 
 @testable import ByzReport
-@testable import ByzWeb
+@testable import ByzSystem
 
 @Suite struct LivePageTests {
   /// A browser must notice that another run now has the address.

@@ -1,13 +1,13 @@
 import ByzMetrics
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzTopology
-import ByzModels
 import Testing
 
-@testable import ByzRunStore
 @testable import ByzReport
+@testable import ByzRunStore
 
 private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation {
   let metrics = recalls.enumerated().map { (ClassRecall.name(of: $0), $1) }

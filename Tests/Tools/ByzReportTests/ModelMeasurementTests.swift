@@ -5,9 +5,9 @@ import ByzTopology
 import Foundation
 import Testing
 
-@testable import ByzRunStore
-@testable import ByzReport
 @testable import ByzModels
+@testable import ByzReport
+@testable import ByzRunStore
 
 /// The result of a classifier with these recalls, on so many examples of each class.
 private func classifier(_ recalls: [Double], examples: [Int]? = nil, step: Int = 40) -> Validation {

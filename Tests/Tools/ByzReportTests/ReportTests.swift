@@ -6,8 +6,8 @@ import ByzTopology
 import Foundation
 import Testing
 
-@testable import ByzRunStore
 @testable import ByzReport
+@testable import ByzRunStore
 
 @Suite struct ReportTests {
   // MARK: - Content

@@ -4,8 +4,8 @@ import ByzTopology
 import TestSupport
 import Testing
 
-@testable import ByzRunStore
 @testable import ByzReport
+@testable import ByzRunStore
 
 @Suite struct SummaryTextTests {
   /// A completed run of one server, in which all workers arrive in each of 20 steps.

@@ -4,8 +4,8 @@ import ByzTopology
 import Foundation
 import TestSupport
 
-@testable import ByzRunStore
 @testable import ByzReport
+@testable import ByzRunStore
 
 /// A run directory with given contents.
 final class TemporaryRunDirectory {

@@ -6,8 +6,8 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import ByzRunStore
 @testable import ByzReport
+@testable import ByzRunStore
 
 /// Warnings about workers whose data hardly counted, in the summary, its text and the page.
 @Suite struct UnderusedWorkersTests {

@@ -1,5 +1,5 @@
-import ByzNumerics
 import ByzModels
+import ByzNumerics
 import Testing
 
 @Suite struct DataPartitionTests {

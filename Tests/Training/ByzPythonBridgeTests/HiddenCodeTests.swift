@@ -1,8 +1,8 @@
 import TestSupport
 import Testing
 
-@testable import ByzPythonBridge
 @testable import ByzModels
+@testable import ByzPythonBridge
 
 @Suite struct HiddenCodeTests {
   private func problem(_ source: some Sequence<UInt8>, isStrict: Bool) -> String {

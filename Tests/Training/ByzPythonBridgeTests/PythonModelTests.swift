@@ -4,8 +4,8 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import ByzPythonBridge
 @testable import ByzModels
+@testable import ByzPythonBridge
 
 /// Python programs that need only NumPy, each in its own process.
 @Suite(.needsNumPy) struct PythonModelTests {

@@ -1,5 +1,5 @@
-import ByzSchema
 import ByzNumerics
+import ByzSchema
 
 /// The format of momentums and of increments, the changes of a server's model in one step. Models are never rounded.
 public enum Precision: String, CaseIterable, Sendable {

@@ -1,5 +1,4 @@
 import ByzMetrics
-import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzTransport

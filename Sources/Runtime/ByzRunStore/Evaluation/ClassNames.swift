@@ -1,7 +1,7 @@
+import ByzModels
 import ByzPythonBridge
 import ByzText
 import ByzTopology
-import ByzModels
 
 /// What a reader calls the classes of a model.
 package struct ClassNames {

@@ -1,5 +1,5 @@
-import ByzSystem
 import ByzModels
+import ByzSystem
 import Foundation
 
 /// A metric that was measured on a sample, and what it may be on all data of that kind.

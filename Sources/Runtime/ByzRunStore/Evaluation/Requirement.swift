@@ -1,6 +1,6 @@
+import ByzModels
 import ByzSystem
 import ByzText
-import ByzModels
 import Foundation
 
 /// What a site needs of a model, such as `recall[ill]>=0.8`: a metric, a comparison and a bound.

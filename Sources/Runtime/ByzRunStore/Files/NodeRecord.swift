@@ -1,10 +1,10 @@
 import ByzMetrics
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
 import ByzSystem
 import ByzTopology
-import ByzModels
 import Foundation
 import Logging
 

@@ -1,9 +1,8 @@
-import ByzPOSIX
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
 import ByzSystem
 import ByzTopology
-import ByzModels
 import Foundation
 
 extension RunDirectory {

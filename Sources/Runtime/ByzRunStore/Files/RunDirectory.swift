@@ -1,7 +1,6 @@
-import ByzSchema
 import ByzMetrics
-import ByzPOSIX
 import ByzProtocol
+import ByzSchema
 import ByzSystem
 import ByzText
 import ByzTopology

@@ -1,9 +1,9 @@
 import ByzMetrics
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzTopology
-import ByzModels
 import Foundation
 
 /// What a Flower app has measured in each round, according to the honest workers whose results are in a run directory.

@@ -1,8 +1,8 @@
 import ByzMetrics
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzTopology
-import ByzModels
 import Foundation
 import Synchronization
 

@@ -1,10 +1,10 @@
 import ByzCrypto
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
 import ByzText
 import ByzTopology
-import ByzModels
 
 extension ExportedFile {
   package static let certificateHint =

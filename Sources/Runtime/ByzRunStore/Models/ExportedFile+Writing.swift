@@ -1,9 +1,9 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 
 extension ExportedFile {

@@ -1,10 +1,10 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 
 /// A file that `byzsgd export` has written, or that an attacker presents as one.

@@ -1,10 +1,10 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzModels
 
 /// theta_0, from which servers start: the file that a topology names in `initial_model`, or else the model's own.
 package struct InitialModel {

@@ -1,9 +1,9 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 
 /// Checkpoints that PyTorch can read. Tensors of the momentum and the last aggregate have the prefixes `momentum.` and

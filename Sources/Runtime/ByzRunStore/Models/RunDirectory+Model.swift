@@ -1,6 +1,5 @@
 import ByzAggregation
 import ByzNumerics
-import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzText

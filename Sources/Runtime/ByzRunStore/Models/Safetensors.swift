@@ -1,7 +1,7 @@
+import ByzModels
 import ByzNumerics
 import ByzSystem
 import ByzText
-import ByzModels
 import CZlib
 import Foundation
 

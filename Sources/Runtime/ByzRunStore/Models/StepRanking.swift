@@ -1,7 +1,7 @@
-import ByzNumerics
-import ByzSystem
 import ByzMetrics
+import ByzNumerics
 import ByzProtocol
+import ByzSystem
 import ByzTopology
 
 /// An evaluated step of a run, with the metric of `training.best_by`.

@@ -1,6 +1,6 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
-import ByzModels
 
 /// The model that a worker has just validated, until its machine reports where that model came from.
 ///

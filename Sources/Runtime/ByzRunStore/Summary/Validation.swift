@@ -1,8 +1,8 @@
 import ByzMetrics
+import ByzModels
 import ByzProtocol
 import ByzSystem
 import ByzTopology
-import ByzModels
 import Foundation
 
 /// How good the global model is on a worker's own validation data, as that worker reports it.

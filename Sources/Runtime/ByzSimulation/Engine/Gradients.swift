@@ -1,6 +1,6 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
-import ByzModels
 import Dispatch
 
 /// Computes the workers' gradients, on other threads if that is faster. The run waits for a gradient only when it is

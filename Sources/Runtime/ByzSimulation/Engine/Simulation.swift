@@ -1,10 +1,10 @@
 import ByzAdversary
 import ByzAggregation
+import ByzModels
 import ByzNode
 import ByzProtocol
 import ByzRunStore
 import ByzTopology
-import ByzModels
 
 /// A complete run in one process, in virtual time. It drives the same state machines as real nodes over a simulated
 /// network, and checks invariants.

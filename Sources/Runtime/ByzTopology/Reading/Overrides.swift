@@ -1,5 +1,5 @@
-import ByzSchema
 import ByzProtocol
+import ByzSchema
 
 /// A field's value from the command line or a grid, applied to the tree before all checks.
 struct Assignment: Sendable {

@@ -1,9 +1,9 @@
 import ByzAdversary
-import ByzSchema
+import ByzModels
 import ByzNumerics
 import ByzProtocol
+import ByzSchema
 import ByzText
-import ByzModels
 
 struct FaultValues {
   /// Means "no fault", so that an override or a grid can remove one.

@@ -1,7 +1,7 @@
-import ByzSchema
 import ByzCrypto
 import ByzProtocol
 import ByzPythonBridge
+import ByzSchema
 import ByzText
 
 enum NodeKey: String, CaseIterable {

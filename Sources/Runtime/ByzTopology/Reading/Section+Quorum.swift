@@ -1,5 +1,5 @@
-import ByzSchema
 import ByzProtocol
+import ByzSchema
 
 struct QuorumValues {
   let section: Section<String>

@@ -1,6 +1,6 @@
-import ByzSchema
 import ByzCrypto
 import ByzProtocol
+import ByzSchema
 import ByzText
 
 /// The value of `security`, which is checked against the nodes' addresses and keys.

@@ -1,6 +1,6 @@
 import ByzAdversary
-import ByzSchema
 import ByzProtocol
+import ByzSchema
 import ByzText
 
 extension Schedule {

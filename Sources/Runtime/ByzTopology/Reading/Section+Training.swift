@@ -1,9 +1,9 @@
 import ByzAggregation
-import ByzSchema
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
+import ByzSchema
 import ByzText
-import ByzModels
 
 struct TrainingValues {
   private(set) var parameters = TrainingParameters()

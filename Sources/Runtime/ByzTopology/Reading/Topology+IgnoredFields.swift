@@ -1,5 +1,5 @@
-import ByzSchema
 import ByzProtocol
+import ByzSchema
 
 extension Topology {
   /// Fields that this run ignores although they are set, a sentence for each reason.

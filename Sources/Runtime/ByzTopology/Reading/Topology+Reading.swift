@@ -1,7 +1,7 @@
 import ByzAggregation
-import ByzSchema
-import ByzProtocol
 import ByzModels
+import ByzProtocol
+import ByzSchema
 
 enum TopologyKey: String, CaseIterable {
   case name

@@ -1,6 +1,5 @@
-import ByzSchema
-import ByzPOSIX
 import ByzPythonBridge
+import ByzSchema
 import ByzSystem
 import ByzText
 import Foundation

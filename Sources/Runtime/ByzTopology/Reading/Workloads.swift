@@ -1,6 +1,6 @@
-import ByzSchema
-import ByzPythonBridge
 import ByzModels
+import ByzPythonBridge
+import ByzSchema
 
 /// The kinds of model that a topology can name.
 enum Workloads {

@@ -1,11 +1,11 @@
 import ByzAdversary
 import ByzAggregation
-import ByzSchema
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
+import ByzSchema
 import ByzText
-import ByzModels
 
 /// The schemas and the reference. Each section, and each option with its own reader, declares its part.
 extension Topology {

@@ -1,7 +1,7 @@
 import ByzAdversary
 import ByzAggregation
-import ByzSchema
 import ByzProtocol
+import ByzSchema
 
 extension Topology {
   /// The topology with all fields, in the documented order, and absolute paths. Reading it gives an equal topology.

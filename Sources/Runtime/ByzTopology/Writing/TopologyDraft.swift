@@ -1,8 +1,8 @@
-import ByzSchema
 import ByzCrypto
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
-import ByzModels
+import ByzSchema
 import Foundation
 import Yams
 

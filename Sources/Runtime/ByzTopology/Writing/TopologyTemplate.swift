@@ -1,9 +1,9 @@
 import ByzAggregation
-import ByzSchema
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
+import ByzSchema
 import ByzText
-import ByzModels
 
 /// The text of a new topology on several hosts, without faults and keys: for MNIST, or for the user's model.
 ///

@@ -1,6 +1,6 @@
 import ByzNumerics
-import ByzPOSIX
 import ByzProtocol
+import ByzSystem
 import Foundation
 
 /// Settings of a transport in a process that only runs links.

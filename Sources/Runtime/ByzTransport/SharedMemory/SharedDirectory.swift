@@ -1,5 +1,5 @@
-import ByzPOSIX
 import ByzProtocol
+import ByzSystem
 import Glibc
 
 /// A directory in memory where the nodes of a host share vectors, in one file for each node.

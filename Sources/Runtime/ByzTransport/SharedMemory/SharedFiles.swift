@@ -1,5 +1,5 @@
 import ByzNumerics
-import ByzPOSIX
+import ByzSystem
 import Glibc
 
 /// Where a node of this host has the `VectorFile` of a vector. A message carries this in place of the vector.

@@ -1,6 +1,6 @@
 import ByzNumerics
-import ByzPOSIX
 import ByzProtocol
+import ByzSystem
 import Glibc
 
 final class SharedVectorWriter {

@@ -1,4 +1,3 @@
-import ByzPOSIX
 import Foundation
 
 /// A lock file that one process holds until it ends.

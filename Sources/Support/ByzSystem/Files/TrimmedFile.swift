@@ -1,4 +1,3 @@
-import ByzPOSIX
 import CProcess
 import Foundation
 

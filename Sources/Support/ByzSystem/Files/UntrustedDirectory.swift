@@ -1,4 +1,3 @@
-import ByzPOSIX
 import ByzText
 import Foundation
 

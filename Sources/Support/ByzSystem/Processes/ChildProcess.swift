@@ -1,4 +1,3 @@
-import ByzPOSIX
 import ByzText
 import CProcess
 import Foundation

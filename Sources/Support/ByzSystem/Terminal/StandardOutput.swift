@@ -1,4 +1,3 @@
-import ByzPOSIX
 import Foundation
 
 /// Standard output, which is for results.

@@ -1,7 +1,6 @@
-import ByzSchema
-import ByzPOSIX
 import ByzProtocol
 import ByzRunStore
+import ByzSchema
 import ByzSystem
 import ByzTopology
 import Foundation

@@ -1,10 +1,9 @@
-import ByzSchema
 import ByzProtocol
 import ByzRunStore
+import ByzSchema
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWeb
 import Foundation
 
 /// The objects with which one owner runs its nodes in its own Kubernetes. They contain no secret key.

@@ -1,6 +1,6 @@
-import ByzSchema
 import ByzProtocol
 import ByzPythonBridge
+import ByzSchema
 import ByzSystem
 import ByzText
 import ByzTopology

@@ -1,7 +1,7 @@
 import ByzCrypto
 import ByzProtocol
-import ByzRunStore
 import ByzReport
+import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology

@@ -1,8 +1,8 @@
+import ByzModels
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
 import ByzText
-import ByzModels
 
 /// A model's result on one set of data, as `byzsgd evaluate` prints it.
 package struct ModelMeasurement: Encodable {

@@ -1,11 +1,11 @@
-import ByzNumerics
-import ByzSystem
-import ByzText
 import ByzMetrics
+import ByzModels
+import ByzNumerics
 import ByzProtocol
 import ByzRunStore
+import ByzSystem
+import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 
 struct Figures {

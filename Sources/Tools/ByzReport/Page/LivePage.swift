@@ -1,5 +1,5 @@
 import ByzRunStore
-import ByzWeb
+import ByzSystem
 import Foundation
 import Synchronization
 

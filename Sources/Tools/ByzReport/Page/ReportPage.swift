@@ -1,6 +1,6 @@
-import ByzTopology
-import ByzSystem
 import ByzRunStore
+import ByzSystem
+import ByzTopology
 import Foundation
 
 /// A self-contained HTML page about one run, several runs or a sweep.

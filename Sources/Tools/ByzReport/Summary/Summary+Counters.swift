@@ -1,7 +1,7 @@
+import ByzModels
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
-import ByzModels
 import Foundation
 
 // The details that a report shows, and the terminal leaves out.

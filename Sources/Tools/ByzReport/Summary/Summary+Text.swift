@@ -1,9 +1,9 @@
+import ByzModels
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 
 extension RunSummary {

@@ -1,7 +1,7 @@
 import ByzMetrics
+import ByzModels
 import ByzRunStore
 import ByzTopology
-import ByzModels
 
 /// What one figure of a sweep shows.
 struct SweepQuantity {

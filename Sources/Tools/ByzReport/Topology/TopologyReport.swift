@@ -1,10 +1,10 @@
 import ByzAggregation
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
 import ByzRunStore
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 
 /// The guarantees and costs of a topology, as `byzsgd check` prints them. The report executes no code that the topology

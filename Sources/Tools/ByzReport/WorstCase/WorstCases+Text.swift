@@ -1,6 +1,6 @@
+import ByzModels
 import ByzSystem
 import ByzText
-import ByzModels
 import Foundation
 
 extension WorstCases {

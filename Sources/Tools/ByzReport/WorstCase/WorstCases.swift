@@ -1,7 +1,7 @@
+import ByzModels
 import ByzNumerics
 import ByzRunStore
 import ByzTopology
-import ByzModels
 
 /// What attackers can cost a topology under each of some rules and settings: the result of `byzsgd attack`.
 public struct WorstCases: Encodable, Sendable {

@@ -1,11 +1,11 @@
-import ByzSchema
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
 import ByzReport
+import ByzSchema
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 
 /// All runs among which the search for the worst case chooses. Each is the user's topology with some options.

@@ -1,6 +1,6 @@
 import ByzNumerics
-import ByzRunStore
 import ByzReport
+import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology

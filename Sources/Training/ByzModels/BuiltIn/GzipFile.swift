@@ -1,4 +1,4 @@
-import ByzPOSIX
+import ByzSystem
 import CZlib
 import Foundation
 

@@ -1,6 +1,6 @@
-import ByzSchema
 import ByzNumerics
 import ByzProtocol
+import ByzSchema
 import ByzText
 import Foundation
 

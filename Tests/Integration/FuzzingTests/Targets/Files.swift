@@ -4,8 +4,8 @@ import Foundation
 
 @testable import ByzCrypto
 @testable import ByzLaunch
-@testable import ByzRunStore
 @testable import ByzModels
+@testable import ByzRunStore
 
 extension FuzzTarget {
   /// An IDX file, compressed or not, read as labels and as images of 2 x 2 pixels.

@@ -1,12 +1,12 @@
-import ByzSchema
 import ByzProtocol
+import ByzSchema
 import ByzSystem
 import Foundation
 
+@testable import ByzModels
 @testable import ByzPythonBridge
 @testable import ByzRunStore
 @testable import ByzTopology
-@testable import ByzModels
 
 extension FuzzTarget {
   /// A line that a user's program sends to its node: the description of its model, or an evaluation.

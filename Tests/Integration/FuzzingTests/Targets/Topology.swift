@@ -1,6 +1,6 @@
-import ByzSchema
 import ByzCrypto
 import ByzReport
+import ByzSchema
 import Foundation
 
 @testable import ByzTopology

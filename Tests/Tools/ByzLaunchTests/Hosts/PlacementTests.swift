@@ -1,6 +1,6 @@
-import ByzSchema
 import ByzCrypto
 import ByzProtocol
+import ByzSchema
 import ByzSystem
 import ByzTopology
 import Foundation

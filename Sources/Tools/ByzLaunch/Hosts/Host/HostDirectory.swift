@@ -1,8 +1,7 @@
-import ByzSchema
 import ByzCrypto
-import ByzPOSIX
 import ByzProtocol
 import ByzRunStore
+import ByzSchema
 import ByzSystem
 import ByzText
 import ByzTopology

@@ -1,13 +1,12 @@
 import ByzAdversary
 import ByzAggregation
-import ByzPOSIX
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
 import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 
 /// Checks that the nodes of a host can run: ports, data, Python, and one gradient or evaluation of the user's program.

@@ -1,4 +1,3 @@
-import ByzPOSIX
 import ByzProtocol
 import ByzRunStore
 import ByzSystem

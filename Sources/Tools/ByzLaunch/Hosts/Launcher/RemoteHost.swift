@@ -1,4 +1,3 @@
-import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzTopology

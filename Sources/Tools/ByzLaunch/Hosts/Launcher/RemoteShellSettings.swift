@@ -1,8 +1,8 @@
+import ByzModels
 import ByzPythonBridge
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzModels
 import Foundation
 
 /// How the user has chosen to reach the hosts of a run, for later commands.

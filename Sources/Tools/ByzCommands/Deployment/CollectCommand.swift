@@ -1,0 +1,101 @@
+import ArgumentParser
+import ByzLaunch
+import ByzRunStore
+import ByzSystem
+import ByzText
+import ByzTopology
+
+struct CollectCommand: Command {
+  static let configuration = CommandConfiguration(
+    commandName: "collect", abstract: "Gather the files of nodes into one run directory.",
+    discussion: """
+      If you have started the nodes with byzsgd node, each host has only a part of the run. Copy their run directories \
+      here, or unpack what other sites have made with byzsgd pack, and combine them for report and export:
+
+        byzsgd collect topology.yaml alpha=from-alpha beta=from-beta --run-directory run
+
+      Name the site that each directory comes from, and pass your own copy of the topology. Only that site's nodes are \
+      taken from the directory. Nodes that are missing or did not reach the last step count as lost.
+
+      With --kubernetes, kubectl copies the files from your nodes' PersistentVolumeClaims, during or after the run. \
+      For a node that is not running, it starts a temporary pod. The copy includes your nodes' logs and models, so \
+      keep it private. If the cluster has only your site's nodes, export and evaluate treat it as that site's run.
+
+      Exit status: as for launch; with --kubernetes, 0 if all nodes were copied.
+      """)
+
+  @OptionGroup var options: TopologyOptions
+
+  @Argument(
+    help: "The run directories, each as SITE=DIRECTORY. If the topology gives a node no site, its host is its site.",
+    completion: .directory)
+  var directories: [String] = []
+
+  @Flag(help: "Take any node, with its log, from directories without SITE=. Use this only if they are your own.")
+  var trusted = false
+
+  @Flag(help: "Copy your nodes' models and files out of Kubernetes.")
+  var kubernetes = false
+
+  @Option(name: .shortAndLong, help: "With --kubernetes: the namespace. Default: that of kubectl's context.")
+  var namespace: String?
+
+  @OptionGroup var destination: RunDirectoryOption
+
+  @OptionGroup var terminal: TerminalOptions
+
+  func perform() throws -> Int32 {
+    try require(kubernetes == directories.isEmpty, "pass either the run directories of the hosts, or --kubernetes")
+    try require(kubernetes || namespace == nil, "--namespace is only for --kubernetes")
+    try require(!kubernetes || !terminal.json, "--json prints a summary, and --kubernetes makes none; omit --json")
+    try require(!kubernetes || !trusted, "--trusted is only for run directories")
+    let topology = try options.readDescribed()
+    let directory = try destination.directory(for: topology)
+    if kubernetes { return try copyFromCluster(topology, to: directory) }
+    let display = terminal.display(for: topology)
+    let sources = try directories.map { try source($0, in: topology) }
+    let collection = try checkingUsage {
+      try RunCollection(topology, from: sources, into: directory, display: display)
+    }
+    return try terminal.report(collection.run(), directory)
+  }
+
+  /// Reads `SITE=DIRECTORY` or `DIRECTORY`.
+  private func source(_ argument: String, in topology: Topology) throws -> RunCollection.Source {
+    let sites = topology.sites.map(\.name)
+    let parts = argument.split(separator: "=", maxSplits: 1).map(String.init)
+    if parts.count == 2, (try? topology.nodes(ofSite: parts[0])) != nil {
+      return RunCollection.Source(path: parts[1], site: parts[0])
+    }
+    let known = "the topology's sites are: \(sites.isEmpty ? "none" : sites.map { $0.shown() }.joined(separator: ", "))"
+    // The name of a directory may contain an equals sign, too.
+    try require(parts.count < 2 || isDirectory(argument), "\(argument): there is no such site; \(known)")
+    try require(
+      trusted || sites.count < 2,
+      "\(argument): name the site that it comes from, as SITE=DIRECTORY, or pass --trusted if it is your own; \(known)")
+    return RunCollection.Source(path: argument)
+  }
+
+  private func copyFromCluster(_ topology: Topology, to directory: RunDirectory) throws -> Int32 {
+    let cluster = try ClusterFiles(of: topology, namespace: namespace)
+    var failures: [String] = []
+    for node in cluster.nodes {
+      try directory.makeDirectory(of: node)
+      do { try cluster.copy(node, to: directory) } catch { failures.append("\(node) was not copied: \(error)") }
+      if cluster.isInterrupted { return ExitStatus.interrupted }
+    }
+    try directory.write(topology)
+    for failure in failures { note(failure) }
+    let shown = RunDirectory.shown(directory.path)
+    let all = topology.quorums.nodeIDs
+    let sites = Set(cluster.nodes.map { topology.nodes[$0]?.resolvedSite })
+    if sites.count == 1, case let site?? = sites.first, try topology.nodes(ofSite: site) != all {
+      try directory.mark(asOfSite: site)
+    }
+    let count = cluster.nodes.count - failures.count
+    let status = try finish(
+      printing: "\(shown): the files of \(count) nodes; for their newest model: byzsgd export \(shown.shellQuoted) "
+        + "model.safetensors\n")
+    return failures.isEmpty ? status : ExitStatus.failed
+  }
+}

@@ -1,0 +1,52 @@
+import ByzNumerics
+import ByzProtocol
+import ByzPythonBridge
+import ByzRunStore
+import ByzTopology
+
+/// The model that a `ModelChoice` has found, with its run.
+struct ChosenModel {
+  let directory: RunDirectory
+  var topology: Topology
+  let parameters: Vector
+  let step: Int
+  /// Where it comes from, as in `the median of 5 servers' models after step 100`.
+  let origin: String
+  var site: String?
+  /// The node of `--node`, or else those of `site`; nil for the median of all servers.
+  var trustedNodes: [NodeID]?
+
+  var trustedWorkers: [NodeID] { trustedNodes?.filter { $0.role == .worker } ?? [] }
+
+  /// The run's Python model with the program that the user has named, as `node` runs it.
+  ///
+  /// - Throws: `UsageFailure` if there is none, if the site has agreed to another program, or if this model was trained
+  ///   with different frozen tensors.
+  func program(at path: String?, of node: NodeID? = nil, reading data: [String], _ admission: Admission) throws
+    -> PythonModel
+  {
+    let path = try unwrap(
+      path, "name the \(topology.isFlowerApp ? "directory of the Flower app" : "Python program") of this model")
+    let own = try unwrap(topology.model.python, "\(path): the model of this run is not a Python model")
+    let program = ProgramSource(named: RunDirectory.absolute(path))
+    let wanted = own.isFlowerApp ? "the directory of its Flower app" : "the file of its Python program"
+    try require(program.isFlowerApp == own.isFlowerApp, "\(path): this run needs \(wanted)")
+    announceArguments(of: [topology]) { trustedNodes ?? [$0.quorums.workerIDs[0]] }
+    // Only the program runs, but a site's terms also cover a Python rule beside it.
+    let named = topology.with { $0.faults = [:] }.movingCode {
+      $0 == own.source ? program.path : "\(program.directory)/\($0.name)"
+    }
+    let consent = CodeConsent(beside: nil, files: named.code().map(\.path))
+    if site != nil, let trustedNodes {
+      try admission.admit(
+        named, for: trustedNodes, by: consent, continuing: directory.path,
+        advice: "For the model of a run that has ended, restore the files that it had", reading: data)
+    } else {
+      let workers = topology.quorums.workerIDs
+      try admission.confine(consent.permit(named, for: workers, from: path), for: workers, reading: data)
+    }
+    let running = named.model(of: node).python ?? own
+    try checkingUsage { try topology.computing(with: running).checkFrozenTensors(of: parameters) }
+    return running
+  }
+}

@@ -1,0 +1,54 @@
+import ArgumentParser
+import ByzSystem
+
+/// The headings of the options in the help of `launch` and `resume`.
+enum OptionHeading {
+  static let topology = "Topology and faults"
+  static let output = "Output"
+  static let hosts = "Several hosts"
+  static let site = "One site of several"
+}
+
+/// The options of `launch` and `resume`.
+struct LaunchOptions: ParsableArguments {
+  struct Monitoring: ParsableArguments {
+    @Option(
+      help: """
+        Serve metrics for Prometheus at PORT or ADDRESS:PORT. server-i uses PORT + i, and worker-i uses PORT + 100 + i.
+        """)
+    var metrics: WebAddress?
+  }
+
+  @OptionGroup var arguments: ProgramArguments
+  @OptionGroup(title: OptionHeading.topology) var overrides: TopologyOverrides
+  @OptionGroup(title: OptionHeading.topology) var code: CodeOption
+  @OptionGroup(title: OptionHeading.output) var terminal: TerminalOptions
+  @OptionGroup(title: OptionHeading.output) var views: ViewOptions
+  @OptionGroup(title: OptionHeading.output) var monitoring: Monitoring
+  @OptionGroup(title: OptionHeading.hosts) var hosts: HostOptions
+
+  @Flag(help: "Do not restart nodes that were killed.")
+  var noRestart = false
+
+  /// Whether to end with a report, and with what to try next. `scripts/run` passes it.
+  @Flag(help: .private)
+  var suggestNext = false
+
+  /// Accepted only to name its replacement.
+  @Flag(help: .private)
+  var compareAlone = false
+
+  /// The values of `--set`, and what follows `--`.
+  var assignments: [String] { overrides.fields.assignments + arguments.assignments }
+
+  func validate() throws {
+    if compareAlone { throw ValidationError("--compare-alone is now an option of byzsgd evaluate") }
+    guard hosts.detach else { return }
+    if terminal.json {
+      throw ValidationError("--json cannot be combined with --detach; pass it to byzsgd follow")
+    }
+    if views.areGiven {
+      throw ValidationError("--page and --tensorboard cannot be combined with --detach; pass them to byzsgd follow")
+    }
+  }
+}

@@ -1,0 +1,97 @@
+import ArgumentParser
+import ByzProtocol
+import ByzReport
+import ByzRunStore
+import ByzText
+import ByzTopology
+
+/// Which model of a run directory `export` and `evaluate` take.
+struct ModelChoice: ParsableArguments {
+  @Flag(help: "Use the best model according to training.best_by, instead of the last.")
+  var best = false
+
+  @Option(help: ArgumentHelp("Trust a single node, such as worker-2, and use its model.", valueName: "id"))
+  var node: String?
+
+  @Option(help: "Use only the nodes of this site, or of SITE/HOST. Default: what the run directory records.")
+  var site: String?
+
+  @Option(
+    name: .customLong("topology"),
+    help: ArgumentHelp("The topology with which you have started a site's nodes by hand.", valueName: "file"),
+    completion: .file(extensions: ["yaml", "yml"]))
+  var topologyPath: String?
+
+  @Option(
+    help: "The directory of your site's keys and terms. Default: that of the run, or keys beside --topology.",
+    completion: .directory)
+  var keys: String?
+
+  /// Whether there is an option that means nothing for an exported file.
+  var needsRun: Bool { best || site != nil || topologyPath != nil || keys != nil }
+
+  /// Reads the model of the run at `path`, and prints why it may not be the wanted one. Executes no code.
+  func model(inRun path: String) throws -> ChosenModel {
+    try checkingUsage {
+      let directory = RunDirectory(path: RunDirectory.absolute(path))
+      let site = site ?? directory.site
+      try require(site != nil || topologyPath == nil && keys == nil, "--topology and --keys need --site")
+      let topology = try topologyPath.map(readTopology) ?? directory.readTopology()
+      guard let nodes = try trustedNodes(ofSite: site, in: topology) else {
+        return try medianModel(in: directory, of: topology)
+      }
+      guard topologyPath != nil, let site else { return try ownModel(of: nodes, at: site, in: directory, of: topology) }
+      try directory.checkEnded(topology.nodes(ofSite: site), in: topology)
+      let model = try ownModel(of: nodes, at: site, in: directory, of: topology)
+      try directory.adopt(asOfSite: site, in: topology)
+      return model
+    }
+  }
+
+  func admission(for model: ChosenModel, _ sandbox: SandboxOptions) throws -> Admission {
+    try Admission(topologyPath ?? model.directory.topology, sandbox, site: model.site, keys: keys, run: model.directory)
+  }
+
+  private func readTopology(at path: String) throws -> Topology {
+    let topology = try TopologyFile(path: path).read()
+    try require(topology.isDescribed, "\(path): \(topology.programField): \(TopologyReport.howToDescribe(path))")
+    return topology
+  }
+
+  /// The node of `--node`, or else those of `site`; nil if no node is trusted.
+  func trustedNodes(ofSite site: String?, in topology: Topology) throws -> [NodeID]? {
+    let own = try topology.nodes(ofSite: site)
+    guard let node else { return site == nil ? nil : own }
+    let known = own.map(\.description).joined(separator: ", ")
+    return [try unwrap(own.first { $0.description == node }, "--node \(node.shown()): must be one of \(known)")]
+  }
+
+  private func medianModel(in directory: RunDirectory, of topology: Topology) throws -> ChosenModel {
+    let found = best ? try directory.bestModel(in: topology) : nil
+    let model = try found?.model ?? directory.medianModel(in: topology)
+    warn(found?.warnings ?? [])
+    warn(directory.collectionWarnings(in: topology, lastModelAt: found?.ranked == nil ? model.step : nil))
+    let measured = found?.ranked.map { ", where they measured \($0.valueText.sanitized)" } ?? ""
+    return ChosenModel(
+      directory: directory, topology: topology, parameters: model.parameters, step: model.step,
+      origin: "the median of \(model.servers.count) servers' models after step \(model.step)\(measured)")
+  }
+
+  private func ownModel(
+    of nodes: [NodeID], at site: String?, in directory: RunDirectory, of topology: Topology
+  ) throws -> ChosenModel {
+    let model = try best ? directory.bestModel(of: nodes, in: topology) : directory.lastModel(of: nodes, in: topology)
+    warn(model.warnings)
+    let isWorker = model.node.role == .worker
+    let view = site.map { "the view of site \($0.shown()): " } ?? ""
+    let source = isWorker ? "the model that \(model.node) got from a quorum of servers" : "the model of \(model.node)"
+    let measured = model.ranked.map { ", where it measured \($0.valueText.sanitized) on its validation data" } ?? ""
+    return ChosenModel(
+      directory: directory, topology: topology, parameters: model.parameters, step: model.step,
+      origin: "\(view)\(source) after step \(model.step)\(measured)", site: site, trustedNodes: nodes)
+  }
+}
+
+private func warn(_ warnings: [String]) {
+  for warning in warnings { note("warning: \(warning.sanitized(atMost: 4_000))") }
+}

@@ -1,0 +1,39 @@
+import ArgumentParser
+import ByzReport
+import ByzTopology
+
+struct TopologyOverrides: ParsableArguments {
+  @OptionGroup var fields: FieldOverrides
+
+  @Option(
+    name: .customLong("fault"),
+    help: ArgumentHelp(
+      "Make a node attack or fail, as in worker-3=reversed:scale=10. byzsgd faults lists the names, and 'none' "
+        + "makes a node honest. Repeatable.", valueName: "node=fault"))
+  var faults: [String] = []
+
+  /// Never executes code that the topology names.
+  func read(_ path: String) throws -> Topology {
+    try checkingUsage { try TopologyFile(path: path).read(overriding: fields.assignments, faults: faults) }
+  }
+}
+
+struct TopologyOptions: ParsableArguments {
+  @Argument(
+    help: "The topology, a YAML file.", completion: .file(extensions: ["yaml", "yml"]), transform: pathOrExample)
+  var topology: String
+
+  @OptionGroup var overrides: TopologyOverrides
+
+  /// Never executes code that the topology names.
+  func read() throws -> Topology { try overrides.read(topology) }
+
+  /// - Throws: `UsageFailure` if the topology does not describe its Python model, which its digest includes.
+  func readDescribed() throws -> Topology {
+    let topology = try read()
+    try require(
+      topology.isDescribed, "\(self.topology): \(topology.programField): \(TopologyReport.howToDescribe(self.topology))"
+    )
+    return topology
+  }
+}

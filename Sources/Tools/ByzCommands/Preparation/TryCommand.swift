@@ -1,0 +1,155 @@
+import ArgumentParser
+import ByzModels
+import ByzProtocol
+import ByzPythonBridge
+import ByzReport
+import ByzRunStore
+import ByzSchema
+import ByzSimulation
+import ByzSystem
+import ByzText
+import ByzTopology
+import Foundation
+
+struct TryCommand: Command {
+  static let configuration = CommandConfiguration(
+    commandName: "try", abstract: "Test your Python program with a single worker.",
+    discussion: """
+      Trains your model with one worker and one server, so that you find mistakes before a distributed run. It needs \
+      no topology:
+
+        byzsgd try model.py --set training.steps=200
+
+      Unless you set training.steps, a script that calls byzsgd.join trains as long as it would standalone. You can \
+      also pass the directory of a Flower app:
+
+        byzsgd try my-app -- --run-config 'num-server-rounds=2'
+        byzsgd try my-scripts --set model.server=server.py --set model.client=client.py
+
+      With --site, you test a proposed topology on your own data before you agree to it. The program runs in its \
+      sandbox for a few steps. Nothing is sent or saved, and no privacy budget is spent:
+
+        byzsgd try topology.yaml --site beta
+
+      Exit status: 1 if the run failed, or if its loss ended far above the initial one.
+      """)
+
+  @Argument(
+    help: "A Python program, or the directory of a Flower app. With --site, a topology.",
+    completion: .file(extensions: ["py", "yaml", "yml"]), transform: pathOrExample)
+  var program: String
+
+  @Option(
+    help: "The directory that the program gets as worker.path. Default: the directory of the program.",
+    completion: .directory, transform: pathOrExample)
+  var data: String?
+
+  @Option(
+    help: "The directory that the program gets as server.path. Default: the directory of the program.",
+    completion: .directory, transform: pathOrExample)
+  var testData: String?
+
+  @Option(help: "Test a proposed topology with the nodes and the data of this site, or of SITE/HOST.")
+  var site: String?
+
+  @OptionGroup var arguments: ProgramArguments
+  @OptionGroup var fields: FieldOverrides
+  @OptionGroup var destination: RunDirectoryOption
+  @OptionGroup var terminal: TerminalOptions
+  @OptionGroup(title: "Sandbox") var sandbox: SandboxOptions
+
+  func perform() throws -> Int32 {
+    PrivateRun.declareTerminal(of: "try")
+    if let site { return try tryProposal(at: site) }
+    try require(
+      !["yaml", "yml"].contains(program.fileExtension),
+      "\(program): a topology needs --site, with the name of your site")
+    // If the program misses a file, its error then names the options of this command.
+    setenv("BYZSGD_TRY", "1", 1)
+    let display = Display(isQuiet: terminal.quiet)
+    let (topology, length) = try prepare()
+    let directory = try destination.directory(for: topology)
+    display.show("\(program) trains \(topology.model.trainedText)")
+    if let length { display.show("\(length.sentence); trying \(topology.training.steps) steps") }
+    let start = ContinuousClock.now
+    let summary = try SimulatedRun(topology, directory: directory, display: display).run()
+    let seconds = start.duration(to: .now) / .seconds(1)
+    // A few steps may well leave a useless model. Only a loss that explodes shows a mistake.
+    let rise = summary.findings.first(where: \.isExplodedLoss)
+    // A program can still fail after the last step.
+    let hasWorked = summary.outcome == .completed && summary.lost.isEmpty
+    if terminal.json {
+      let status = try terminal.report(summary, directory)
+      return status == ExitStatus.completed && (rise != nil || !hasWorked) ? ExitStatus.failed : status
+    }
+    guard hasWorked else {
+      // With a single worker, it is no news that the run cannot do without it.
+      let losses = topology.lossSentences(about: topology.quorums.nodeIDs)
+      let reasons = summary.reasons.filter { !losses.contains($0) }
+      let outcome = summary.outcome == .completed ? .failed : summary.outcome
+      note("\(program) \(outcome.rawValue): \(reasons.joined(separator: "; "))")
+      return outcome.exitStatus
+    }
+    if let rise { throw Failure(description: "\(program): \(rise.sentence); \(Finding.reference)") }
+    // The user has not chosen the single server and worker.
+    let aboutNodes = topology.quorums.warnings(under: topology.rule, topology.settings)
+    let warnings = summary.warnings.filter { !aboutNodes.contains($0) && !Display.hasShownBesideOutput($0) }
+    // With the program, the file also gets the frozen layers.
+    let export = ([RunDirectory.shown(directory.path), "model.safetensors"] + (topology.isFlowerApp ? [] : [program]))
+      .map(\.shellQuoted)
+    var lines = ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
+    lines += RoundResults(of: topology, in: directory).updated().lines + summary.fallbackLines
+    lines += summary.findingLines + warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
+    lines += summary.outputLines(in: directory) + ["To save the model: byzsgd export \(export.joined(separator: " "))"]
+    return try finish(printing: lines.map { "\($0)\n" }.joined())
+  }
+
+  /// Those on the test data, or else those on the validation data.
+  private static func results(in summary: RunSummary) -> String {
+    if !summary.metricTexts.isEmpty { return summary.metricTexts.joined(separator: ", ") }
+    guard let validation = summary.validations.first?.result else { return "no result on test or validation data" }
+    return "\(validation.text(naming: summary.classes ?? [])) on the validation data"
+  }
+
+  /// The described topology, and for a script its length alone. The run has that length unless the user has set one.
+  private func prepare() throws -> (Topology, ScriptLength?) {
+    let source = ProgramSource(named: RunDirectory.absolute(program))
+    let path = source.path
+    let programDirectory = source.directory
+    let name = runName(ofProgram: path)
+    // The common data directory is that of the server.
+    let workerPath = (data.map(RunDirectory.absolute) ?? programDirectory).yamlScalar
+    let isApp = source.isFlowerApp
+    try require(!isApp || testData == nil, "--test-data: a Flower app finds all its files in the directory of --data")
+    let serverData = isApp ? data : testData
+    let workers = data == serverData ? "count: 1" : "nodes: [{id: worker-0, data: \(workerPath)}]"
+    let text = """
+      name: \(RunName.isGood(name) ? name : "try")
+      model: {\(source.key): \(path.yamlScalar)}
+      data: {path: \((serverData.map(RunDirectory.absolute) ?? programDirectory).yamlScalar)}
+      servers: {count: 1, byzantine: 0}
+      workers: {\(workers), byzantine: 0}
+      """
+    let given = try checkingUsage {
+      try Topology(yaml: text, file: program, overriding: fields.assignments + arguments.assignments)
+    }
+    var admission = try Admission(path, sandbox)
+    admission.namedPaths = [data, testData].compactMap { $0.map(RunDirectory.absolute) }
+    try admission.confine(
+      given, for: given.quorums.nodeIDs,
+      reading: given.programData(of: testData == nil ? [.worker(0)] : given.quorums.nodeIDs))
+    var topology = try CodeConsent(beside: nil, files: [path]).prepare(program, running: \.quorums.nodeIDs) {
+      given.with { if !isApp { $0.leftToProgram.remove(.steps) } }
+    }
+    // An app has had its dry run by now.
+    let length = try isApp ? nil : ScriptLength(in: topology, noting: note)
+    if !given.knowsSteps, let steps = length?.steps { topology.setSteps(steps) }
+    try requireSimulable(topology.training.steps, of: "training.steps")
+    return (topology, length)
+  }
+}
+
+/// The name of the program at the absolute `path` without its extension, or that of an app's directory.
+func runName(ofProgram path: String) -> String {
+  URL(filePath: path).deletingPathExtension().lastPathComponent
+}

@@ -1,0 +1,82 @@
+import ArgumentParser
+import ByzProtocol
+import ByzRunStore
+import ByzSystem
+import ByzText
+import ByzTopology
+import Foundation
+
+struct VerifyCommand: Command {
+  static let configuration = CommandConfiguration(
+    commandName: "verify", abstract: "Check a model's certificate, or a proof against a node.",
+    discussion: """
+      If the servers of a run agreed on their inputs, its exported model has a certificate: the servers' signatures \
+      of its hash. This command shows which servers signed, and whether there are enough of them. It needs no program \
+      and no data:
+
+        byzsgd verify model.safetensors topology.yaml
+
+      A node equivocates if it sends different vectors to peers that should all get the same one. In a run with \
+      signatures, its own signatures prove this, and honest nodes save the proof in their directories:
+
+        byzsgd verify evidence-worker-5.json topology.yaml
+
+      A signature cannot be forged without the node's secret key, so you can accept such files from any source. The \
+      topology has the public keys, and must come from a source that you trust.
+
+      Exit status: 0 if the model is certified or the proof is valid, 1 if not, and 7 if a certified model has further \
+      tensors that no server has signed.
+      """)
+
+  @Argument(
+    help: "An exported model, NAME.safetensors, or a proof, evidence-NODE.json.",
+    completion: .file(extensions: ["safetensors", "json"]))
+  var file: String
+
+  @OptionGroup var options: TopologyOptions
+
+  @Option(
+    help: "Also check that the sites ran the program in this directory. It is not executed.", completion: .directory)
+  var program: String?
+
+  @Flag(help: "Print the result for a model as JSON.")
+  var json = false
+
+  func perform() throws -> Int32 {
+    try require(options.overrides.faults.isEmpty, "--fault: signatures do not depend on injected faults")
+    // A browser may append a number to the name.
+    let isModel = URL(filePath: file).lastPathComponent.contains(".safetensors")
+    try require(
+      isModel || !json && program == nil, "--json and --program are only for a model, whose name ends in .safetensors")
+    let topology = try options.readDescribed()
+    // A missing file is an error, not an invalid one.
+    try require(access(file, R_OK) == 0, "cannot read \(file): \(Errno.last)")
+    return try isModel ? verifyModel(in: topology) : verifyProof(in: topology)
+  }
+
+  private func verifyModel(in topology: Topology) throws -> Int32 {
+    try require(
+      topology.quorums.serverIDs.allSatisfy { topology.publicKeys[$0] != nil },
+      "\(options.topology) lacks the servers' public keys. Either the run had no signatures, and so no certificate, or "
+        + "this is not the topology exactly as the nodes ran it, which is the topology.yaml of a run directory")
+    let sealed = try checkingUsage(of: "--program") {
+      try program.map { try SealedProgram(directory: RunDirectory.absolute($0), in: topology) }
+    }
+    let check = CertificateCheck(ofFileAt: file, in: topology, program: sealed)
+    let text = check.text(tolerating: topology.quorums.servers.byzantine)
+    try StandardOutput.write(json ? JSON.text(of: check) : Data(text.utf8))
+    return check.exitStatus
+  }
+
+  private func verifyProof(in topology: Topology) throws -> Int32 {
+    let evidence: Evidence
+    do {
+      evidence = try EvidenceFile.read(file).check(in: topology)
+    } catch {
+      try StandardOutput.write(Data("not proven: \(error)\n".utf8))
+      return ExitStatus.failed
+    }
+    guard let conviction = Conviction(evidence, provenTo: []) else { return ExitStatus.failed }
+    return try finish(printing: "proven: \(conviction.sentence)\n")
+  }
+}

@@ -1,0 +1,71 @@
+import ArgumentParser
+import ByzLaunch
+import ByzRunStore
+import ByzSystem
+import ByzText
+import ByzTopology
+import ByzTransport
+
+package struct RootCommand: ParsableCommand {
+  package static let configuration = CommandConfiguration(
+    commandName: "byzsgd", abstract: "Federated learning without a trusted server.",
+    discussion: """
+      ByzSGD trains one model on several machines, even if some of them are Byzantine: they may crash, lie or collude. \
+      Workers hold the data, and servers each keep a copy of the model. A YAML file, the topology, describes the model \
+      and these nodes. To train an installed example, run:
+
+        byzsgd launch topologies/mnist.yaml
+      """,
+    version: """
+      \(Version.current)
+      These must be equal on all hosts of a run:
+        wire format \(WireFormat.version)
+        topology format \(Topology.formatVersion)
+        host protocol \(HostFrame.version)
+        checkpoint format \(FileFormat.version)
+      """,
+    groupedSubcommands: [
+      CommandGroup(
+        name: "Preparation",
+        subcommands: [TryCommand.self, InitCommand.self, DescribeCommand.self, CheckCommand.self, SchemaCommand.self]),
+      CommandGroup(
+        name: "Training",
+        subcommands: [
+          LaunchCommand.self, StatusCommand.self, InjectCommand.self, ResumeCommand.self, FollowCommand.self,
+        ]),
+      CommandGroup(
+        name: "Result",
+        subcommands: [
+          ReportCommand.self, EvaluateCommand.self, ExportCommand.self, VerifyCommand.self,
+        ]),
+      CommandGroup(
+        name: "Deployment",
+        subcommands: [
+          KeysCommand.self, LedgerCommand.self, NodeCommand.self, ManifestsCommand.self, PackCommand.self,
+          CollectCommand.self,
+          // Internal commands, which the help does not show.
+          HostCommand.self, LinksCommand.self,
+        ]),
+      CommandGroup(
+        name: "Study", subcommands: [SimulateCommand.self, FaultsCommand.self, AttackCommand.self, SweepCommand.self]),
+    ])
+
+  package init() {}
+
+  package static func main() {
+    let word = programArguments.dropFirst().first { $0 != "help" }
+    if let word, let problem = problem(withCommand: word) {
+      note("byzsgd: \(problem)")
+      exit(withError: ExitCode(ExitStatus.usage))
+    }
+    runProgram()
+  }
+
+  /// Nil if `word` is a command or an option.
+  private static func problem(withCommand word: String) -> String? {
+    let commands = configuration.subcommands.map { $0.configuration }
+    if word.hasPrefix("-") || commands.contains(where: { $0.commandName == word }) { return nil }
+    let names = commands.filter(\.shouldDisplay).compactMap(\.commandName)
+    return Vocabulary.command.problem(withUnknown: word.shown(), among: names, otherwise: "byzsgd --help lists all")
+  }
+}

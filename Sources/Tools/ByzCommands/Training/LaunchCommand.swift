@@ -1,0 +1,89 @@
+import ArgumentParser
+import ByzLaunch
+import ByzRunStore
+
+struct LaunchCommand: Command {
+  static let configuration = CommandConfiguration(
+    commandName: "launch",
+    abstract: "Start a run, on this host or on others.",
+    discussion: """
+      Starts each node of the topology as a process, shows the progress, and prints a summary. Logs and checkpoints go \
+      to the run directory, which you later pass to resume, report and export:
+
+        byzsgd launch topologies/mnist.yaml --run-directory runs/first
+
+      With --over ssh, each node runs on the host that the topology names. ssh must work without a password. The hosts \
+      receive byzsgd, and your program: one file if it lies beside the topology, or else its whole directory. Data \
+      must already be there. Each host stores the run in ~/byzsgd-runs, and keeps its nodes' secret keys there until \
+      the nodes end. The nodes continue if the connection is lost or this command is killed. To stop them, press \
+      Ctrl-C or use byzsgd follow --stop.
+
+      With --over slurm, the nodes are spread over a Slurm allocation, which is requested if you have none. A requeued \
+      job resumes its run.
+
+      With --site, only your organisation's nodes run, on this host. The run directory defaults to runs/NAME. First \
+      exchange keys with the other sites (byzsgd keys --site). Until the first step, a table shows the links to \
+      them. The summary and the exit status cover only your nodes. Afterwards, byzsgd evaluate measures the model.
+
+      Exit status: 0 if the run completed, even if it lost as many nodes as may be Byzantine; 1 if it failed or the \
+      model diverged; 8 if the final model lacks its certificate; 64 for wrong usage or an invalid topology; 130 after \
+      an interrupt before the run was completed.
+      """)
+
+  @Argument(
+    help: "The topology, a YAML file.", completion: .file(extensions: ["yaml", "yml"]), transform: pathOrExample)
+  var topology: String
+
+  struct Remote: ParsableArguments {
+    @Option(help: "Run the nodes on other hosts, over ssh or slurm.")
+    var over: RemoteShell.Kind?
+  }
+
+  struct Selection: ParsableArguments {
+    @Option(help: "Run only the nodes of this site, or of SITE/HOST. The others launch theirs.")
+    var site: String?
+
+    @Flag(help: "With --site: only test the links to the other sites. Exit status 0 if all are up, and else 1.")
+    var testLinks = false
+
+    @Option(help: ArgumentHelp("How long --test-links waits for the other sites. Default: 120.", valueName: "seconds"))
+    var wait: Int?
+  }
+
+  @OptionGroup(title: OptionHeading.output) var destination: RunDirectoryOption
+  @OptionGroup(title: OptionHeading.hosts) var remote: Remote
+  @OptionGroup(title: OptionHeading.site) var selection: Selection
+  @OptionGroup var options: LaunchOptions
+  @OptionGroup var launcher: LauncherOption
+
+  var over: RemoteShell.Kind? { remote.over }
+  var site: String? { selection.site }
+
+  func validate() throws {
+    if site != nil && over != nil {
+      throw ValidationError("--site cannot be combined with --over; run it on the host of the site's nodes")
+    }
+    if selection.testLinks && site == nil { throw ValidationError("--test-links needs --site") }
+    if let wait = selection.wait, !selection.testLinks || !(5...1_000_000 ~= wait) {
+      throw ValidationError("--wait must be from 5 to 1000000 seconds, and needs --test-links")
+    }
+    try options.hosts.check(over: over)
+  }
+
+  func perform() throws -> Int32 {
+    launcher.endWithParent()
+    var destination = destination
+    if let path = try directoryOfJob() {
+      let directory = RunDirectory(path: RunDirectory.absolute(path))
+      if Allocation.isRequeued && directory.hasLaunchRecord {
+        note("the job was requeued: resuming the run in \(path)")
+        return try StoppedRun(in: directory).resume(with: topology, options)
+      }
+      destination.runDirectory = path
+    }
+    let launch = RunLaunch(
+      topologyPath: topology, start: .new(destination), shell: over, options: options, site: site,
+      isPartOfSweep: launcher.launchedBy != nil)
+    return try selection.testLinks ? launch.testLinks(for: .seconds(selection.wait ?? 120)) : launch.run()
+  }
+}
