@@ -98,7 +98,7 @@ public struct AggregationContext: Sendable {
   /// The weight of each input for ``FederatedAveraging``. Other rules ignore it, since a sender can claim any.
   public var weights: [Float]?
   /// What a user's rule can know of the training; nil for other rules.
-  public var step: CustomFunction.StepFacts?
+  package var step: CustomFunction.StepFacts?
   /// The maximum number of threads. It does not affect the result.
   public var threads: Int
   /// Distances that this process has computed before; nil if it never compares vectors twice.

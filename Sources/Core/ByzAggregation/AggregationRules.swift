@@ -164,7 +164,7 @@ public enum AggregationRules {
   }
 
   /// The only parameter of the rule or pre-aggregation `name`; nil if it has none or several.
-  public static func soleParameter(of name: String) -> String? {
+  package static func soleParameter(of name: String) -> String? {
     let parameters = all.first { $0.name == name }?.parameters ?? preAggregations.first { $0.name == name }?.parameters
     return parameters?.count == 1 ? parameters?[0].name : nil
   }

@@ -6,28 +6,28 @@ import ByzText
 ///
 /// Other installed modules are rejected: functions get what peers send, which `pickle.loads`, for example, would
 /// execute.
-public struct CustomFunction: Hashable, Sendable {
+package struct CustomFunction: Hashable, Sendable {
   /// The file, or `module`.
-  public let location: String
+  package let location: String
   /// The name of a function there, or of a class whose objects can be called.
-  public let name: String
+  package let name: String
   /// Passed to the function by name.
-  public private(set) var parameters: [String: Double]
+  package private(set) var parameters: [String: Double]
 
   /// What a function can get besides the vectors. It gets those for which it has a parameter.
-  public struct Facts: Sendable {
+  package struct Facts: Sendable {
     /// The number of vectors that a server aggregates, and how many of them may be Byzantine.
-    public var n, f: Int
+    package var n, f: Int
     /// For random numbers: different at each step, equal for all nodes.
-    public var seed: UInt64
+    package var seed: UInt64
     /// Nil outside of a run.
-    public var step: StepFacts?
+    package var step: StepFacts?
     /// Nil for a rule.
-    public var attack: AttackFacts?
+    package var attack: AttackFacts?
     /// For a rule: `AggregationContext.senders`.
-    public var workers: [Int]?
+    package var workers: [Int]?
 
-    public init(n: Int, f: Int, seed: UInt64, step: StepFacts? = nil) {
+    package init(n: Int, f: Int, seed: UInt64, step: StepFacts? = nil) {
       self.n = n
       self.f = f
       self.seed = seed
@@ -36,17 +36,17 @@ public struct CustomFunction: Hashable, Sendable {
   }
 
   /// The state of the training.
-  public struct StepFacts: Sendable {
+  package struct StepFacts: Sendable {
     /// The step, from 0, and the run's number of steps.
-    public let number, steps: Int
+    package let number, steps: Int
     /// The factor of the aggregate in this step's update.
-    public let rate: Double
+    package let rate: Double
     /// The trained tensors, in the order of a vector.
-    public let tensors: [ParameterShape]
+    package let tensors: [ParameterShape]
     /// Their newest values; nil if an attacker has none yet.
-    public let model: Vector?
+    package let model: Vector?
 
-    public init(number: Int, steps: Int, rate: Double, tensors: [ParameterShape], model: Vector?) {
+    package init(number: Int, steps: Int, rate: Double, tensors: [ParameterShape], model: Vector?) {
       self.number = number
       self.steps = steps
       self.rate = rate
@@ -56,17 +56,17 @@ public struct CustomFunction: Hashable, Sendable {
   }
 
   /// What only an attack can get. Vectors have the length of the other vectors.
-  public struct AttackFacts: Sendable {
+  package struct AttackFacts: Sendable {
     /// The run's aggregation rule.
-    public let rule: String
+    package let rule: String
     /// The node that gets the result; nil for all.
-    public let receiver: String?
+    package let receiver: String?
     /// The newest momentum of the attacker's own data; nil before the first.
-    public let own: Vector?
+    package let own: Vector?
     /// The predicted lasting deviations of the inputs of the rule, the attackers' last; empty if there are none.
-    public let deviations: [Vector]
+    package let deviations: [Vector]
 
-    public init(rule: String, receiver: String? = nil, own: Vector? = nil, deviations: [Vector] = []) {
+    package init(rule: String, receiver: String? = nil, own: Vector? = nil, deviations: [Vector] = []) {
       self.rule = rule
       self.receiver = receiver
       self.own = own
@@ -75,15 +75,15 @@ public struct CustomFunction: Hashable, Sendable {
   }
 
   /// Calls a function with one or more vectors of the same length. Returns a vector of this length.
-  public typealias Call = @Sendable (_ function: CustomFunction, _ vectors: [Vector], _ facts: Facts) -> Vector
+  package typealias Call = @Sendable (_ function: CustomFunction, _ vectors: [Vector], _ facts: Facts) -> Vector
 
   /// The prefix of functions' names in topologies.
-  public static let prefix = "python"
+  package static let prefix = "python"
   /// The only installed module whose functions can be used.
-  public static let module = "byzfl"
+  package static let module = "byzfl"
 
   /// Nil if `specification` names no function, or one that is rejected.
-  public init?(_ specification: Specification) {
+  package init?(_ specification: Specification) {
     // The name of a directory may contain a colon.
     let rest = specification.name.dropFirst(Self.prefix.count + 1)
     guard specification.name.hasPrefix("\(Self.prefix):"), let colon = rest.lastIndex(of: ":"),
@@ -96,12 +96,12 @@ public struct CustomFunction: Hashable, Sendable {
   }
 
   /// The same function without the parameters `names`, which configure the fault that calls it.
-  public func without(_ names: some Collection<String>) -> CustomFunction {
+  package func without(_ names: some Collection<String>) -> CustomFunction {
     var function = self
     function.parameters = parameters.filter { !names.contains($0.key) }
     return function
   }
 
   /// Whether the function is in a file, not in a module.
-  public var isInFile: Bool { location.hasSuffix(".py") }
+  package var isInFile: Bool { location.hasSuffix(".py") }
 }

@@ -18,8 +18,8 @@ public struct ParameterShape: Hashable, Sendable {
 
   /// Whether this only stands for a tensor of a program that does not travel, so that nodes can compare their models:
   /// samples of a frozen tensor, or a zero for one that stays at each site.
-  public var isPlaceholder: Bool { name.hasPrefix("frozen:") || isLocal }
+  package var isPlaceholder: Bool { name.hasPrefix("frozen:") || isLocal }
 
   /// Whether this stands for a tensor that each site trains for itself.
-  public var isLocal: Bool { name.hasPrefix("local:") }
+  package var isLocal: Bool { name.hasPrefix("local:") }
 }

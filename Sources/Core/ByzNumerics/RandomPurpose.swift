@@ -1,41 +1,41 @@
 /// The first part of a generator's path, so that no two uses share numbers.
-public enum RandomPurpose {
+package enum RandomPurpose {
   /// Mini-batches: followed by worker, step and draw.
-  public static let batch: UInt64 = 1
+  package static let batch: UInt64 = 1
   /// The initial model, theta_0.
-  public static let initialParameters: UInt64 = 2
+  package static let initialParameters: UInt64 = 2
   /// The distribution of the data among workers.
-  public static let partition: UInt64 = 3
+  package static let partition: UInt64 = 3
   /// A faulty node's noise: followed by kind, node and step.
-  public static let noise: UInt64 = 4
+  package static let noise: UInt64 = 4
   /// An analytic problem's minimum, or the parameters that label its examples.
-  public static let solution: UInt64 = 5
+  package static let solution: UInt64 = 5
   /// An analytic problem's examples: followed by 0 for training or 1 for tests, and the example's index.
-  public static let example: UInt64 = 6
+  package static let example: UInt64 = 6
   /// The noise of an analytic gradient: followed by worker, step and draw.
-  public static let gradientNoise: UInt64 = 7
+  package static let gradientNoise: UInt64 = 7
   /// A simulated network.
-  public static let network: UInt64 = 8
+  package static let network: UInt64 = 8
   /// The scenarios of swarm tests.
-  public static let scenario: UInt64 = 9
+  package static let scenario: UInt64 = 9
   /// The fault `arbitrary`: followed by role and node.
-  public static let arbitrary: UInt64 = 10
+  package static let arbitrary: UInt64 = 10
   /// The peers that the fault `partial` prefers: followed by role and node.
-  public static let favour: UInt64 = 11
+  package static let favour: UInt64 = 11
   /// Aggregation rules: followed by step.
-  public static let aggregation: UInt64 = 12
+  package static let aggregation: UInt64 = 12
   /// The assignment of inputs to buckets.
-  public static let bucketing: UInt64 = 13
+  package static let bucketing: UInt64 = 13
   /// Versions from an equivocating node: followed by node, receiver, kind and step.
-  public static let equivocation: UInt64 = 14
+  package static let equivocation: UInt64 = 14
   /// Faults on a node's links: followed by role and node.
-  public static let links: UInt64 = 15
+  package static let links: UInt64 = 15
   /// The coordinates that a faulty node sets to zero: followed by kind, node and step.
-  public static let partialDrop: UInt64 = 16
+  package static let partialDrop: UInt64 = 16
   /// Random signs on which accomplices agree: followed by the number of the vector.
-  public static let signs: UInt64 = 17
+  package static let signs: UInt64 = 17
   /// The examples of a share that are held out for validation.
-  public static let validation: UInt64 = 18
+  package static let validation: UInt64 = 18
   /// The training examples that become public.
-  public static let publicExamples: UInt64 = 19
+  package static let publicExamples: UInt64 = 19
 }

@@ -3,11 +3,11 @@
 ///
 /// Generators are never shared. Each use derives its own from the run's seed and a *path* that names the use, so no
 /// number depends on earlier events: worker 3's batch of step 17 is the same after a restart.
-public struct SeededGenerator: RandomNumberGenerator, Sendable {
+package struct SeededGenerator: RandomNumberGenerator, Sendable {
   private var state: (UInt64, UInt64, UInt64, UInt64)
 
   /// The generator for `path` and `seed`. Others are independent of it.
-  public init(seed: UInt64, path: [UInt64] = []) {
+  package init(seed: UInt64, path: [UInt64] = []) {
     var mixer = SplitMix64(state: seed)
     for part in path {
       // Mixing instead of adding distinguishes [1, 2] from [2, 1] and [3].
@@ -16,7 +16,7 @@ public struct SeededGenerator: RandomNumberGenerator, Sendable {
     state = (mixer.next(), mixer.next(), mixer.next(), mixer.next())
   }
 
-  public mutating func next() -> UInt64 {
+  package mutating func next() -> UInt64 {
     func rotate(_ value: UInt64, _ by: UInt64) -> UInt64 { (value << by) | (value >> (64 - by)) }
     let result = rotate(state.1 &* 5, 7) &* 9
     let shifted = state.1 << 17
@@ -30,11 +30,11 @@ public struct SeededGenerator: RandomNumberGenerator, Sendable {
   }
 
   /// A uniform multiple of 2^-24 from 0 ..< 1, which a `Float` represents exactly.
-  public mutating func uniform() -> Float { Float(next() >> 40) * 0x1p-24 }
+  package mutating func uniform() -> Float { Float(next() >> 40) * 0x1p-24 }
 
   /// A uniform integer from 0 ..< `bound`, unlike `Int.random(in:using:)` the same in all versions of the standard
   /// library.
-  public mutating func index(below bound: Int) -> Int {
+  package mutating func index(below bound: Int) -> Int {
     precondition(bound > 0, "there is no index below \(bound)")
     let bound = UInt64(bound)
     // Rejects the few values that would cause a bias (Lemire, "Fast Random Integer Generation in an Interval", ACM
@@ -52,14 +52,14 @@ public struct SeededGenerator: RandomNumberGenerator, Sendable {
   ///
   /// It never exceeds 6 in magnitude, which a normal number does once in 500 million draws. Logarithms would differ
   /// between platforms in their last bit.
-  public mutating func normal() -> Float {
+  package mutating func normal() -> Float {
     var sum: Float = 0
     for _ in 0..<12 { sum += uniform() }
     return sum - 6
   }
 
   /// A uniform permutation of 0 ..< `count` (Fisher-Yates).
-  public mutating func permutation(of count: Int) -> [Int] {
+  package mutating func permutation(of count: Int) -> [Int] {
     var order = Array(0..<count)
     for last in stride(from: count - 1, to: 0, by: -1) { order.swapAt(last, index(below: last + 1)) }
     return order

@@ -59,7 +59,7 @@ extension Vector {
   /// The squared distance of two projections has the mean of the vectors' squared distance, and half of that as
   /// standard deviation (Alon, Matias and Szegedy, "The Space Complexity of Approximating the Frequency Moments", STOC
   /// 1996).
-  public func projection(seed: UInt64) -> [Float] {
+  package func projection(seed: UInt64) -> [Float] {
     var sums = [Double](repeating: 0, count: Self.projectionCount)
     decoded.withUnsafeBufferPointer { byz_project(byz_best_instructions(), $0.baseAddress, $0.count, seed, &sums) }
     return sums.map { Float($0) }
@@ -78,14 +78,14 @@ extension Vector {
   public func adding(_ factor: Float, times other: Vector) -> Vector { scaled(by: 1, adding: factor, times: other) }
 
   /// `ownFactor * self + factor * other`.
-  public func scaled(by ownFactor: Float, adding factor: Float, times other: Vector) -> Vector {
+  package func scaled(by ownFactor: Float, adding factor: Float, times other: Vector) -> Vector {
     Self.elementwise(self, other) { ownFactor * $0 + factor * $1 }
   }
 }
 
 extension Vector {
   /// The elements in `range`. They are copied only if the vector is quantized, and they are not all of its blocks.
-  public func part(_ range: Range<Int>) -> Vector {
+  package func part(_ range: Range<Int>) -> Vector {
     precondition(range.lowerBound >= 0 && range.upperBound <= count, "\(range) is not a part of \(count) elements")
     guard range.count < count else { return self }
     guard var format = quantization else {
@@ -98,18 +98,18 @@ extension Vector {
 
   /// All elements but the last `length`, without a copy: the trained parameters, if the others are a model's
   /// statistics.
-  public func dropLast(_ length: Int) -> Vector { part(0..<count - length) }
+  package func dropLast(_ length: Int) -> Vector { part(0..<count - length) }
 
   /// The last `length` elements, without a copy.
-  public func suffix(_ length: Int) -> Vector { part(count - length..<count) }
+  package func suffix(_ length: Int) -> Vector { part(count - length..<count) }
 
   /// This vector, followed by the last `length` elements of `other`. If `length` is 0, nothing is copied.
-  public func joined(withLast length: Int, of other: Vector) -> Vector {
+  package func joined(withLast length: Int, of other: Vector) -> Vector {
     length == 0 ? self : joined(with: other.suffix(length))
   }
 
   /// The elements of both vectors, one after the other.
-  public func joined(with other: Vector) -> Vector {
+  package func joined(with other: Vector) -> Vector {
     Vector(uninitialized: count + other.count) { result in
       guard let target = result.baseAddress else { return }
       decode(0..<count, to: target)

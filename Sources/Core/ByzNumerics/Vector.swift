@@ -49,7 +49,7 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   }
 
   /// Makes a vector in memory that `owner` keeps alive and unchanged, aligned for `Float`.
-  public convenience init(borrowing base: UnsafePointer<Float>, count: Int, owner: AnyObject) {
+  package convenience init(borrowing base: UnsafePointer<Float>, count: Int, owner: AnyObject) {
     self.init(at: base, count: count, owner: owner)
   }
 

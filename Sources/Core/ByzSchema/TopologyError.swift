@@ -4,12 +4,12 @@ import ByzText
 ///
 /// A line reads `topologies/mnist.yaml:9: training.momentom: unknown key; did you mean 'momentum'?`. For values from
 /// the command line, the option replaces file and line: `--set training.steps=0: ...`.
-public struct TopologyError: Error, Hashable, Sendable {
+package struct TopologyError: Error, Hashable, Sendable {
   /// In the order in which they were found; never empty.
-  public let problems: [String]
+  package let problems: [String]
   /// The violated inequalities of the protocol and conditions of the rule, a sentence each, if there are no other
   /// errors: every field is valid alone, but not their combination. Else empty.
-  public let violations: [String]
+  package let violations: [String]
   /// The problems of single fields, without file, line and field.
   package let messages: [String]
 
@@ -20,16 +20,16 @@ public struct TopologyError: Error, Hashable, Sendable {
   }
 
   /// `messages` only repeats parts of the problems.
-  public static func == (left: Self, right: Self) -> Bool {
+  package static func == (left: Self, right: Self) -> Bool {
     left.problems == right.problems && left.violations == right.violations
   }
 
-  public func hash(into hasher: inout Hasher) { hasher.combine(problems) }
+  package func hash(into hasher: inout Hasher) { hasher.combine(problems) }
 }
 
 extension TopologyError: CustomStringConvertible {
   /// The first twenty problems, a line each, and the number of others.
-  public var description: String {
+  package var description: String {
     let shown = problems.prefix(20)
     let more = problems.count - shown.count
     return (shown + (more > 0 ? ["and \(more) more problems"] : [])).joined(separator: "\n")

@@ -2,19 +2,19 @@ import ByzSystem
 import Glibc
 
 /// A directory of nodes' secret keys: `server-0.secret` and so on, each readable only by its owner.
-public struct KeyDirectory: Sendable {
-  public let path: String
+package struct KeyDirectory: Sendable {
+  package let path: String
 
-  public init(path: String) { self.path = path }
+  package init(path: String) { self.path = path }
 
   /// The file for the secret key of the node `name`.
-  public func file(of name: String) -> String { "\(path)/\(name).secret" }
+  package func file(of name: String) -> String { "\(path)/\(name).secret" }
 
   /// The directory in which the node `name` records, for each run, up to which step it has signed vectors.
-  public func signingRecords(of name: String) -> String { "\(path)/\(name).signed" }
+  package func signingRecords(of name: String) -> String { "\(path)/\(name).signed" }
 
   /// Whether the file for the secret key of the node `name` exists, even if invalid.
-  public func holdsSecretKey(of name: String) -> Bool {
+  package func holdsSecretKey(of name: String) -> Bool {
     var status = stat()
     return lstat(file(of: name), &status) == 0 || ![.noSuchFileOrDirectory, .notDirectory].contains(Errno.last)
   }
@@ -40,7 +40,7 @@ public struct KeyDirectory: Sendable {
   /// The secret key of the node `name`.
   ///
   /// - Throws: `KeyFailure` if there is no valid key, or other users can read it.
-  public func secretKey(of name: String) throws(KeyFailure) -> SecretKey {
+  package func secretKey(of name: String) throws(KeyFailure) -> SecretKey {
     let path = file(of: name)
     var lines = try lines(of: name)
     if lines.last == Self.siteMark { lines.removeLast() }
@@ -77,7 +77,7 @@ public struct KeyDirectory: Sendable {
   /// Creates a secret key for the node `name`, and the directory if necessary.
   ///
   /// - Throws: `KeyFailure` if the file exists, which is never overwritten, or cannot be written.
-  public func makeSecretKey(of name: String) throws(KeyFailure) -> SecretKey {
+  package func makeSecretKey(of name: String) throws(KeyFailure) -> SecretKey {
     let key = SecretKey()
     try write(key, of: name)
     return key
@@ -106,6 +106,6 @@ public struct KeyDirectory: Sendable {
 }
 
 /// Why a key cannot be read or created, and what to do.
-public struct KeyFailure: Error, CustomStringConvertible, Equatable {
-  public let description: String
+package struct KeyFailure: Error, CustomStringConvertible, Equatable {
+  package let description: String
 }

@@ -3,18 +3,18 @@ import CSodium
 /// A node's identity: an Ed25519 public key (RFC 8032). The key for its links is derived from it.
 ///
 /// Its text is `ed25519-` and 40 characters of ZeroMQ's Z85 (RFC 32).
-public struct PublicKey: Hashable, Codable, Sendable, CustomStringConvertible {
+package struct PublicKey: Hashable, Codable, Sendable, CustomStringConvertible {
   /// The length of a key, in bytes.
-  public static let length = 32
+  package static let length = 32
 
   static let prefix = "ed25519-"
 
-  public let bytes: [UInt8]
+  package let bytes: [UInt8]
   /// The CURVE key that the node proves to own when it connects.
-  public let linkKey: LinkKey
+  package let linkKey: LinkKey
 
   /// Nil if `bytes` are not a valid key.
-  public init?(bytes: some Collection<UInt8>) {
+  package init?(bytes: some Collection<UInt8>) {
     guard bytes.count == Self.length else { return nil }
     self.bytes = Array(bytes)
     var converted = [UInt8](repeating: 0, count: Self.length)
@@ -24,21 +24,21 @@ public struct PublicKey: Hashable, Codable, Sendable, CustomStringConvertible {
   }
 
   /// Nil if `text` is not a valid key.
-  public init?(_ text: String) {
+  package init?(_ text: String) {
     guard let bytes = Z85.decode(text, after: Self.prefix) else { return nil }
     self.init(bytes: bytes)
   }
 
   /// Whether `signature` is this node's signature of `message`.
-  public func isValidSignature(_ signature: [UInt8], for message: [UInt8]) -> Bool {
+  package func isValidSignature(_ signature: [UInt8], for message: [UInt8]) -> Bool {
     signature.count == Signature.length
       && crypto_sign_verify_detached(signature, message, UInt64(message.count), bytes) == 0
   }
 
   /// The key as text, without characters that YAML or JSON would escape.
-  public var description: String { Self.prefix + Z85.encode(bytes) }
+  package var description: String { Self.prefix + Z85.encode(bytes) }
 
-  public init(from decoder: any Decoder) throws {
+  package init(from decoder: any Decoder) throws {
     let text = try decoder.singleValueContainer().decode(String.self)
     guard let key = PublicKey(text) else {
       throw DecodingError.dataCorrupted(.init(codingPath: decoder.codingPath, debugDescription: "not a public key"))
@@ -46,27 +46,27 @@ public struct PublicKey: Hashable, Codable, Sendable, CustomStringConvertible {
     self = key
   }
 
-  public func encode(to encoder: any Encoder) throws {
+  package func encode(to encoder: any Encoder) throws {
     var container = encoder.singleValueContainer()
     try container.encode(description)
   }
 }
 
 /// Ed25519 signatures.
-public enum Signature {
+package enum Signature {
   /// The length of a signature, in bytes.
-  public static let length = 64
+  package static let length = 64
 }
 
 /// A public CURVE key of 32 bytes, which protects a link. Its text is 40 characters of Z85.
-public struct LinkKey: Hashable, Codable, Sendable, CustomStringConvertible {
-  public let bytes: [UInt8]
+package struct LinkKey: Hashable, Codable, Sendable, CustomStringConvertible {
+  package let bytes: [UInt8]
 
   /// Nil unless there are 32 bytes.
-  public init?(bytes: some Collection<UInt8>) {
+  package init?(bytes: some Collection<UInt8>) {
     guard bytes.count == PublicKey.length else { return nil }
     self.bytes = Array(bytes)
   }
 
-  public var description: String { Z85.encode(bytes) }
+  package var description: String { Z85.encode(bytes) }
 }

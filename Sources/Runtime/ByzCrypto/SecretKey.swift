@@ -1,18 +1,18 @@
 import CSodium
 
 /// A node's secret key. A process that has it can act as the node.
-public struct SecretKey: Sendable {
+package struct SecretKey: Sendable {
   static let prefix = "ed25519-secret-"
 
   /// The node's keys are derived from these 32 bytes, which must never be in a message or a log.
   let seed: [UInt8]
-  public let publicKey: PublicKey
+  package let publicKey: PublicKey
   /// The secret CURVE key for the node's links.
-  public let linkSecret: [UInt8]
+  package let linkSecret: [UInt8]
   private let signingKey: [UInt8]
 
   /// A new random key.
-  public init() {
+  package init() {
     var seed = [UInt8](repeating: 0, count: PublicKey.length)
     randombytes_buf(&seed, seed.count)
     self = SecretKey(seed: seed) ?? SecretKey()
@@ -40,7 +40,7 @@ public struct SecretKey: Sendable {
   package var text: String { Self.prefix + Z85.encode(seed) }
 
   /// This node's signature of `message`.
-  public func sign(_ message: [UInt8]) -> [UInt8] {
+  package func sign(_ message: [UInt8]) -> [UInt8] {
     var signature = [UInt8](repeating: 0, count: Signature.length)
     _ = crypto_sign_detached(&signature, nil, message, UInt64(message.count), signingKey)
     return signature
@@ -49,6 +49,6 @@ public struct SecretKey: Sendable {
 
 /// Hides the key when a value that contains it is printed.
 extension SecretKey: CustomStringConvertible, CustomReflectable {
-  public var description: String { "a secret key" }
-  public var customMirror: Mirror { Mirror(self, children: [:]) }
+  package var description: String { "a secret key" }
+  package var customMirror: Mirror { Mirror(self, children: [:]) }
 }

@@ -3,7 +3,7 @@ import ByzText
 
 extension SignedStatement {
   /// Whether the signature is valid in the run whose topology has the digest `run`.
-  public func isGenuine(under publicKeys: [NodeID: PublicKey], run: [UInt8]) -> Bool {
+  package func isGenuine(under publicKeys: [NodeID: PublicKey], run: [UInt8]) -> Bool {
     publicKeys[statement.author]?.isValidSignature(signature, for: statement.text(run: run)) ?? false
   }
 }
@@ -22,7 +22,7 @@ extension Statement {
 
 extension VectorKind {
   /// The name of this kind in the text that a node signs. Models before and after a Gather round have different names.
-  public var signedName: String {
+  package var signedName: String {
     switch self {
     case .model: "model"
     case .momentum: "momentum"

@@ -1,14 +1,14 @@
 /// How often a worker has continued in another way than it should, in all of its processes.
-public struct Fallbacks: Equatable, Sendable {
+package struct Fallbacks: Equatable, Sendable {
   /// Steps with a non-finite loss or gradient.
-  public var nonfinite: Int
+  package var nonfinite: Int
   /// Examples that cannot be used. A restarted program finds the same ones, so this is the largest count of a process.
-  public var unusableExamples: Int
+  package var unusableExamples: Int
   /// Resets of the program's optimizer.
-  public var resets: Int
+  package var resets: Int
 
   /// None by default.
-  public init(nonfinite: Int = 0, unusableExamples: Int = 0, resets: Int = 0) {
+  package init(nonfinite: Int = 0, unusableExamples: Int = 0, resets: Int = 0) {
     self.nonfinite = nonfinite
     self.unusableExamples = unusableExamples
     self.resets = resets

@@ -50,7 +50,7 @@ extension MetricsLine {
 
   /// Parses a line, with or without its line feed; nil for anything else. Its numbers may be impossible, since any host
   /// may have written it.
-  public init?(_ text: Data) {
+  package init?(_ text: Data) {
     guard let fields = try? Self.decoder.decode(Fields.self, from: text), let event = Self.event(fields) else {
       return nil
     }

@@ -5,10 +5,10 @@ import ByzSystem
 import Foundation
 
 /// A line of a node's `metrics.jsonl`, a JSON object.
-public struct MetricsLine: Equatable, Sendable {
+package struct MetricsLine: Equatable, Sendable {
   /// Since the start of the node's process.
-  public var seconds: Double
-  public var event: MetricsEvent
+  package var seconds: Double
+  package var event: MetricsEvent
 
   package init(seconds: Double, event: MetricsEvent) {
     self.seconds = seconds
@@ -17,7 +17,7 @@ public struct MetricsLine: Equatable, Sendable {
 }
 
 /// Steps are numbers of completed steps.
-public enum MetricsEvent: Equatable, Sendable {
+package enum MetricsEvent: Equatable, Sendable {
   /// A process of the node started at this time, in seconds since 1970, also after an earlier process ended.
   case started(at: Double)
   /// As `started`, after the whole run was stopped and resumed.

@@ -1,8 +1,8 @@
 /// Counts the steps that a server computes again after the run has gone back to a checkpoint.
-public struct RepeatedSteps: Equatable, Sendable {
-  public private(set) var count: Int
+package struct RepeatedSteps: Equatable, Sendable {
+  package private(set) var count: Int
   /// The highest step that any process of the server has reached.
-  public private(set) var highestStep: Int
+  package private(set) var highestStep: Int
 
   package init(count: Int = 0, highestStep: Int = 0) {
     self.count = count

@@ -3,15 +3,15 @@ import ByzProtocol
 /// What became of the peers' vectors in some steps of a node.
 ///
 /// Counts are stored at the index of the peer's id, so that those in a file stay valid when a member leaves.
-public struct Tally: Equatable, Sendable {
+package struct Tally: Equatable, Sendable {
   /// The number of steps.
-  public var steps = 0
+  package var steps = 0
   /// By peer: the number of steps in which its vector arrived in time.
-  public var arrived: [Int] = []
+  package var arrived: [Int] = []
   /// By worker: the number of steps in which the rule used its momentum. Empty for a worker's steps.
-  public var used: [Int] = []
+  package var used: [Int] = []
   /// The number of steps with `InputReport.few`.
-  public var fewInputs = 0
+  package var fewInputs = 0
 
   package init(steps: Int = 0, arrived: [Int] = [], used: [Int] = [], fewInputs: Int = 0) {
     self.steps = steps

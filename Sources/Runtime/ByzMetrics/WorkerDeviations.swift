@@ -6,11 +6,11 @@ import ByzProtocol
 ///
 /// A rule such as MDA leaves out f workers in every step, however alike all are. If the sites' data sets are small, it
 /// is often the same ones. So how often a worker was left out does not show that it differs, and this does.
-public struct Deviation: Codable, Equatable, Sendable {
+package struct Deviation: Codable, Equatable, Sendable {
   /// Its distance from the median, divided by the usual one: the median worker's, but at most the (n - 2f)-th smallest.
-  public let distance: Double
+  package let distance: Double
   /// The cosine of its angle with the median, from -1 to 1. Steps count by the median's norm.
-  public let cosine: Double
+  package let cosine: Double
 
   package init(distance: Double, cosine: Double) {
     self.distance = distance

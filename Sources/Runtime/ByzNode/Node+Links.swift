@@ -156,7 +156,7 @@ private final class LinkChild: LinkProcess {
 }
 
 /// Opens the links of the node at the other end of standard input, and serves it until it ends.
-public func hostLinks() {
+package func hostLinks() {
   // The node says when to end. A signal to all processes of the run, such as Ctrl-C, must not end this one first.
   for number in [SIGINT, SIGTERM, SIGHUP, SIGPIPE] { signal(number, SIG_IGN) }
   // Swift's backtrace takes many seconds, in which peers wait. libzmq prints the reason before it aborts.

@@ -13,7 +13,7 @@ import Foundation
 import Logging
 
 /// What a node does with the checkpoints of its earlier processes.
-public enum NodeResumption: Sendable {
+package enum NodeResumption: Sendable {
   /// The node ignores its checkpoints, and starts at step 0 or catches up with the others.
   case none
   /// The node continues from its checkpoints, or catches up with the others.
@@ -36,7 +36,7 @@ public enum NodeResumption: Sendable {
 ///
 /// One thread owns the machine and the sockets, and waits for messages, timers and events of other threads. Gradients
 /// and evaluations are computed on threads of their own, so that the node serves its peers meanwhile.
-public final class Node {
+package final class Node {
   let id: NodeID
   let topology: Topology
   let links: any Links
@@ -71,7 +71,7 @@ public final class Node {
   var logger: Logger { log.logger }
 
   /// The status with which the process exits after `run`. It tells a supervisor whether a restart can help.
-  public var exitStatus: Int32 { lifecycle.exitStatus }
+  package var exitStatus: Int32 { lifecycle.exitStatus }
 
   /// Prepares a node and opens its links.
   ///
@@ -85,7 +85,7 @@ public final class Node {
   ///   - resumption: what the node does with checkpoints in the directory.
   ///   - metrics: the address at which Prometheus can read the node's metrics; nil for none.
   /// - Throws: what is wrong with the topology for this node, or an address that cannot be used.
-  public init(
+  package init(
     _ id: NodeID, in topology: Topology, directory: RunDirectory, logger: Logger, secretKey: SecretKey? = nil,
     signingRecord: RestartRecord? = nil, resumption: NodeResumption = .none, metrics: WebAddress? = nil
   ) throws {
@@ -165,7 +165,7 @@ public final class Node {
   /// Runs the node to its end, and writes its summary.
   ///
   /// - Throws: what the disk or libzmq refuses.
-  public func run() throws -> NodeSummary {
+  package func run() throws -> NodeSummary {
     let interruption = Interruption { [mailbox] in mailbox.post(.interrupted) }
     defer { interruption.cancel() }
     logger.info("\(id) started with topology digest \(topology.digestText) as process \(getpid())")

@@ -20,7 +20,7 @@ import Foundation
 /// draws a new incarnation, and its peers answer that they know another one.
 ///
 /// If peers have left the run, a second file with the suffix `.left` has a line such as `worker-3 120` for each.
-public final class RestartRecord {
+package final class RestartRecord {
   private let path: String
   private let bootID: String?
   /// The node has signed nothing from this position on: line 4.
@@ -28,9 +28,9 @@ public final class RestartRecord {
   /// Never closed, since that would release the lock on the file.
   private let descriptor: Int32
   /// The node's incarnation: random bits that identify its part in this run.
-  public let incarnation: Statement.Hash
+  package let incarnation: Statement.Hash
   /// What the node's previous process has promised; nil if it had none, or its record is damaged.
-  public let previous: CrossGenerationState.Durable?
+  package let previous: CrossGenerationState.Durable?
   private var writtenDepartures: [NodeID: Int] = [:]
 
   /// Opens the record of a run, or creates it.
@@ -41,7 +41,7 @@ public final class RestartRecord {
   ///   - locks: whether to lock the record for this process. The node's directory has a lock of its own.
   ///   - uptime: the host's boot ID.
   /// - Throws: if it cannot be written, or another process has locked it.
-  public init(
+  package init(
     in directory: String, run: String, locks: Bool = true,
     uptime: String? = try? String(contentsOfFile: "/proc/sys/kernel/random/boot_id", encoding: .utf8)
   ) throws {
@@ -88,7 +88,7 @@ public final class RestartRecord {
   }
 
   /// The position from which on the node has signed nothing of this run; nil if unknown.
-  public var reserved: SigningPosition? {
+  package var reserved: SigningPosition? {
     let lines = Self.lines(of: descriptor)
     guard let reserved = Self.pair(in: lines[2], of: Self.reserving).map(SigningPosition.init) else { return nil }
     guard let bootID, let signed = Self.pair(in: lines[3], of: bootID).map(SigningPosition.init) else {
@@ -105,7 +105,7 @@ public final class RestartRecord {
   }
 
   /// Records which peers have left. Unlike a promise, this needs free space.
-  public func note(departures: [NodeID: Int]) throws {
+  package func note(departures: [NodeID: Int]) throws {
     guard departures != writtenDepartures else { return }
     let lines = departures.map { "\($0.key) \($0.value)\n" }.sorted()
     try replaceFile(at: path + Self.departuresSuffix, with: Data(lines.joined().utf8))
@@ -114,27 +114,27 @@ public final class RestartRecord {
 
   /// Records the node's generations, and that it has completed the run, which is never withdrawn. Both are on the disk
   /// when this returns.
-  public func promise(_ generations: GenerationRecord, hasCompleted: Bool) throws {
+  package func promise(_ generations: GenerationRecord, hasCompleted: Bool) throws {
     try write(generations.entered, generations.ready, of: Self.promising, at: Self.promisingOffset)
     if hasCompleted { try Self.write(Self.completed, at: Self.completedOffset, to: descriptor, path) }
     guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
   }
 
   /// Records that the node may sign vectors below `position`. The record is on the disk when this returns.
-  public func reserve(below position: SigningPosition) throws {
+  package func reserve(below position: SigningPosition) throws {
     try write(position.generation, position.step, of: Self.reserving, at: Self.reservingOffset)
     guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
   }
 
   /// Records that the node signs a vector of `position` now.
-  public func note(signing position: SigningPosition) throws {
+  package func note(signing position: SigningPosition) throws {
     guard position >= signed, let bootID else { return }
     signed = SigningPosition(generation: position.generation, step: position.step + 1)
     try write(signed.generation, signed.step, of: bootID, at: Self.signingOffset)
   }
 
   /// Records `statement`, the first statement of another node in this run. The record is on the disk when this returns.
-  public func persist(_ statement: SignedStatement) throws {
+  package func persist(_ statement: SignedStatement) throws {
     var status = stat()
     guard fstat(descriptor, &status) == 0 else { throw Self.failure(at: path) }
     // An incomplete statement at the end is overwritten.
@@ -148,7 +148,7 @@ public final class RestartRecord {
   /// - Parameters:
   ///   - quorums: the nodes of the run.
   ///   - steps: how many it has.
-  public func persistedStatements(in quorums: Quorums, steps: Int) -> [SignedStatement] {
+  package func persistedStatements(in quorums: Quorums, steps: Int) -> [SignedStatement] {
     var bytes = [UInt8](repeating: 0, count: SignedStatement.length * (quorums.nodeIDs.count + 1))
     let count = pread(descriptor, &bytes, bytes.count, off_t(Self.memoryOffset))
     return bytes.withUnsafeBytes { bytes in

@@ -6,7 +6,7 @@ import ByzTopology
 
 extension Topology {
   /// What the faulty nodes of a real run know of each other.
-  public var faultPlan: FaultPlan { faultPlan(channel: buses.isEmpty ? .none : .bus) }
+  package var faultPlan: FaultPlan { faultPlan(channel: buses.isEmpty ? .none : .bus) }
 
   /// What the faulty nodes know of each other if they get honest momentums through `channel`.
   package func faultPlan(channel: FaultPlan.Channel) -> FaultPlan {

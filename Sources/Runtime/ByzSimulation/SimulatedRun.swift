@@ -13,7 +13,7 @@ import ByzTransport
 import Foundation
 
 /// Runs a topology in this process under virtual time. It writes the same run directory and summary as a launcher.
-public final class SimulatedRun {
+package final class SimulatedRun {
   private let topology: Topology
   private let directory: RunDirectory
   private let display: Display
@@ -45,7 +45,7 @@ public final class SimulatedRun {
   private struct Stop: Error {}
 
   /// - Throws: if the run directory cannot be written.
-  public init(_ topology: Topology, directory: RunDirectory, display: Display) throws {
+  package init(_ topology: Topology, directory: RunDirectory, display: Display) throws {
     self.topology = topology
     self.directory = directory
     self.display = display
@@ -63,7 +63,7 @@ public final class SimulatedRun {
   ///
   /// - Parameter trace: receives all events.
   /// - Throws: errors of the disk or the data.
-  public func run(trace: ((TraceEvent) throws -> Void)? = nil) throws -> RunSummary {
+  package func run(trace: ((TraceEvent) throws -> Void)? = nil) throws -> RunSummary {
     defer { interruption.cancel() }
     let start = ContinuousClock.now
     let simulation = try Simulation(

@@ -4,7 +4,7 @@ import ByzProtocol
 extension Topology {
   /// The addresses at which faulty servers forward what they receive to accomplices: beside the server's own socket, or
   /// as the topology says.
-  public var buses: [NodeID: String] {
+  package var buses: [NodeID: String] {
     let servers = FaultPlan(faults).leakingServers.compactMap { server -> (NodeID, String)? in
       let placement = nodes[server] ?? NodePlacement()
       return (placement.bus ?? placement.address.flatMap(Self.bus(besideSocketAt:))).map { (server, $0) }

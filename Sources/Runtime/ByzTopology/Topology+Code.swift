@@ -10,16 +10,16 @@ import ByzText
 import Foundation
 
 /// A Python file or Flower app that a topology names and nodes execute: a program, a rule or an attack.
-public struct CodeFile: Hashable, Sendable {
+package struct CodeFile: Hashable, Sendable {
   /// The field that names the file.
-  public let field: String
+  package let field: String
   package let source: ProgramSource
 
   /// The absolute path of the file, or of the app's directory.
-  public var path: String { source.path }
+  package var path: String { source.path }
 
   /// The last component of the path, or `.` for an app.
-  public var name: String { source.name }
+  package var name: String { source.name }
 
   package static func name(of path: String) -> String { path.pathNames.last ?? path }
 }
@@ -31,7 +31,7 @@ extension Topology {
   /// The Python files that `nodes` execute, each once.
   ///
   /// - Parameter nodes: nil for all.
-  public func code(of nodes: [NodeID]? = nil) -> [CodeFile] {
+  package func code(of nodes: [NodeID]? = nil) -> [CodeFile] {
     let nodes = nodes ?? quorums.nodeIDs
     if nodes.isEmpty { return [] }
     var files = model.python.map { [CodeFile(field: programField, source: $0.source)] } ?? []
@@ -80,7 +80,7 @@ extension Topology {
 ///
 /// A topology, a grid or a run directory may come from an attacker. So a file runs only if the user has put it beside
 /// the topology or named it on the command line.
-public struct CodeConsent: Sendable {
+package struct CodeConsent: Sendable {
   private enum Location {
     /// The user named this file. Python files in its directory, or one level below, may run.
     case beside(String)
@@ -103,7 +103,7 @@ public struct CodeConsent: Sendable {
   ///   - isInRun: whether the file is in a run directory. It is also assumed if a directory `nodes` is beside a
   ///     `topology*.yaml`.
   ///   - files: absolute paths of other Python files that the user named.
-  public init(beside path: String?, isInRun: Bool = false, files: [String] = []) {
+  package init(beside path: String?, isInRun: Bool = false, files: [String] = []) {
     self.files = files
     guard let path, let directory = TopologyFile(path: path).ownDirectory else {
       location = .nowhere
@@ -118,7 +118,7 @@ public struct CodeConsent: Sendable {
   ///   - path: the topology, to which the paths are relative.
   ///   - assignments: arguments of `--set`.
   ///   - faults: arguments of `--fault`.
-  public func adding(optionsOf path: String, assignments: [String], faults: [String] = []) -> CodeConsent {
+  package func adding(optionsOf path: String, assignments: [String], faults: [String] = []) -> CodeConsent {
     // A tree of the options alone names exactly their files. Errors in it are reported elsewhere.
     let origin = Origin.option("--set", "")
     var tree = Tree(content: .mapping([]), origin: origin)
@@ -161,7 +161,7 @@ public struct CodeConsent: Sendable {
   }
 
   /// A file of `--code` that replaces no file in any of `topologies`; nil if all are used.
-  public func unusedFile(in topologies: [Topology]) -> String? {
+  package func unusedFile(in topologies: [Topology]) -> String? {
     let running = Set(topologies.flatMap { runningFiles(for: $0.code()).values })
     return files.first { !running.contains($0) }
   }
@@ -232,7 +232,7 @@ public struct CodeConsent: Sendable {
   ///   - nodes: the nodes that run here, or get their files from here; nil for all.
   ///   - path: the topology's path, for errors.
   /// - Throws: a line for each file that may not run.
-  public func permit(
+  package func permit(
     _ topology: Topology, for nodes: [NodeID]? = nil, from path: String
   ) throws(TopologyError) -> Topology {
     let nodes = nodes ?? topology.quorums.nodeIDs

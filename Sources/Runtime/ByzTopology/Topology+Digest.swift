@@ -36,7 +36,7 @@ package func sha256(ofFileAt path: String) throws(Failure) -> [UInt8] {
 
 extension Topology {
   /// Raise it whenever the same file gets another digest or other terms, as with a new shared field or default.
-  public static let formatVersion = 4
+  package static let formatVersion = 4
 
   /// The SHA-256 of everything that all nodes of a run must agree on. Nodes with different digests cannot train
   /// together.
@@ -46,10 +46,10 @@ extension Topology {
   ///
   /// It does not cover what may differ between nodes: the run's name, paths, the contents of data files, addresses,
   /// faults, timeouts and the interval of evaluations.
-  public var digest: [UInt8] { sha256(of: digestInput) }
+  package var digest: [UInt8] { sha256(of: digestInput) }
 
   /// The digest in hexadecimal.
-  public var digestText: String { digest.hexadecimal }
+  package var digestText: String { digest.hexadecimal }
 
   /// The rule with only the file name of a Python function, since its directory may differ between hosts.
   var portableRule: AggregationSpecification {

@@ -11,10 +11,10 @@ extension Topology {
   }
 
   /// The attack whose success servers measure; nil if no fault has a target. All such faults have the same one.
-  public var targetedPoison: Poison? { faults.values.compactMap(\.poison).first(where: \.isTargeted) }
+  package var targetedPoison: Poison? { faults.values.compactMap(\.poison).first(where: \.isTargeted) }
 
   /// Whether the model's tensors are known. Without them, the digest and the costs of a step are unknown.
-  public var isDescribed: Bool { model.isDescribed }
+  package var isDescribed: Bool { model.isDescribed }
 
   /// Why a synchronous run cannot check this model; nil if it can, and in other protocols.
   var filterProblem: String? {
@@ -29,7 +29,7 @@ extension Topology {
   /// The same run with `model`, the result of `Workload.described(seed:)`.
   ///
   /// - Throws: errors in the combination of program and topology.
-  public func described(by model: any Workload) throws -> Topology {
+  package func described(by model: any Workload) throws -> Topology {
     let described = computing(with: model)
     if let problem = described.privacyProblem { throw TopologyError(problems: ["training.privacy: \(problem)"]) }
     if let problem = described.balanceProblem {

@@ -19,29 +19,29 @@ import ByzPythonBridge
 /// let topology = try TopologyFile(path: "topologies/mnist.yaml").read(overriding: ["training.steps=200"])
 /// for warning in topology.warnings { print(warning) }
 /// ```
-public struct Topology: Sendable, Equatable {
+package struct Topology: Sendable, Equatable {
   /// The run's name, which begins the name of its directory: ASCII letters, digits, `.`, `_` and `-`.
-  public package(set) var name: String
+  package var name: String
   /// Tells this run from others with the same fields and keys, so that their signatures are useless in it.
-  public package(set) var runID: String?
+  package var runID: String?
   /// The seed of all random numbers of the run.
-  public package(set) var seed: UInt64
+  package var seed: UInt64
   /// How the model is trained.
-  public package(set) var training: TrainingParameters
+  package var training: TrainingParameters
   /// The numbers of nodes, of possible Byzantine ones, and of vectors to wait for.
-  public package(set) var quorums: Quorums
+  package var quorums: Quorums
   /// The protocol, timeouts, checkpoints, and how much nodes keep.
-  public package(set) var settings: ProtocolSettings
+  package var settings: ProtocolSettings
   /// The protection of links.
-  public package(set) var security: Security
+  package var security: Security
   /// Every node of the run, with its host and address if known.
-  public package(set) var nodes: [NodeID: NodePlacement]
+  package var nodes: [NodeID: NodePlacement]
   /// The faults to inject; nodes without one are honest.
-  public package(set) var faults: [NodeID: FaultSpecification]
+  package var faults: [NodeID: FaultSpecification]
   /// The behaviour of the network and the nodes in simulated runs.
-  public package(set) var schedule: Schedule
+  package var schedule: Schedule
   /// The absolute path of an exported model from which the run starts; nil for the model's own initial parameters.
-  public package(set) var initialModel: String?
+  package var initialModel: String?
   /// What `launch` takes along to other hosts.
   package var launch = LaunchSettings()
   /// The fields that the file omits, and that the model's program has not supplied yet.
@@ -50,26 +50,26 @@ public struct Topology: Sendable, Equatable {
   private var comparableModel: ComparableWorkload
 
   /// The model and its data.
-  public package(set) var model: any Workload {
+  package var model: any Workload {
     get { comparableModel.workload }
     set { comparableModel = ComparableWorkload(workload: newValue) }
   }
 
   /// The aggregation rule for momentums.
-  public package(set) var rule: any AggregationRule {
+  package var rule: any AggregationRule {
     get { namedRule.rule }
     set { namedRule = NamedRule(rule: newValue) }
   }
 
   /// `rule` as in a topology.
-  public var aggregation: AggregationSpecification { rule.specification }
+  package var aggregation: AggregationSpecification { rule.specification }
 
   /// A topology from its parts, without any checks.
   ///
   /// The caller guarantees what reading a file would check: `quorums` violates no condition of the protocol or of
   /// `rule`; `faults` contains only nodes of the run, with faults that are possible for them; `name` is valid; with
   /// `.curve` every node has its own public key; all numbers are within their fields' bounds.
-  public init(
+  package init(
     name: String, seed: UInt64, model: any Workload, training: TrainingParameters, quorums: Quorums,
     settings: ProtocolSettings = ProtocolSettings(), security: Security = .none, nodes: [NodeID: NodePlacement] = [:],
     faults: [NodeID: FaultSpecification] = [:], schedule: Schedule = Schedule(), rule: any AggregationRule
@@ -89,7 +89,7 @@ public struct Topology: Sendable, Equatable {
 }
 
 /// The protection of the links between nodes.
-public enum Security: String, Sendable, CaseIterable {
+package enum Security: String, Sendable, CaseIterable {
   /// Every node has a key pair. Links are encrypted, and both ends authenticated (CurveZMQ, ZeroMQ RFC 26).
   case curve
   /// None: anyone who can reach a server can impersonate any node.
@@ -97,33 +97,33 @@ public enum Security: String, Sendable, CaseIterable {
 }
 
 /// Where a node runs, as far as the topology says, and its public key.
-public struct NodePlacement: Hashable, Sendable {
+package struct NodePlacement: Hashable, Sendable {
   /// The name of its host for ssh.
-  public var host: String?
+  package var host: String?
   /// The address at which other nodes reach it: `tcp://host:port` or `ipc://path`.
-  public var address: String?
+  package var address: String?
   /// The address at which it listens, if it is another one.
-  public var bind: String?
+  package var bind: String?
   /// The proxy through which it connects to servers on other hosts: `http://host:port` or `socks5://host:port`.
-  public var proxy: String?
+  package var proxy: String?
   /// Authenticates the node if links are protected.
-  public var publicKey: PublicKey?
+  package var publicKey: PublicKey?
   /// The absolute path of its own data directory.
-  public var dataPath: String?
+  package var dataPath: String?
   /// Whether it is a server without test data: its field `data` is `noData`.
   package var hasNoData = false
   static let noData = "none"
   /// The address at which a Byzantine server forwards what it receives to accomplices.
-  public var bus: String?
+  package var bus: String?
   /// The organisation that runs it, if that has another name than the host.
-  public var site: String?
+  package var site: String?
   /// The share of a step's work that a worker does, above 0 and at most 1; nil for 1.
-  public var workShare: Double?
+  package var workShare: Double?
   /// How its Python program is started, in addition to the model's options.
   package var program = ProgramOptions()
 
   /// All parts are optional.
-  public init(
+  package init(
     host: String? = nil, address: String? = nil, bind: String? = nil, publicKey: PublicKey? = nil,
     dataPath: String? = nil, bus: String? = nil, site: String? = nil, workShare: Double? = nil
   ) {
@@ -186,7 +186,7 @@ extension Topology {
   /// The same run with other placements of some nodes.
   ///
   /// Give every server an address, and with `.curve` every node a key. Otherwise the written topology cannot be read.
-  public func placing(_ placements: [NodeID: NodePlacement], security: Security) -> Topology {
+  package func placing(_ placements: [NodeID: NodePlacement], security: Security) -> Topology {
     with {
       $0.nodes.merge(placements) { $1 }
       $0.security = security
@@ -221,25 +221,25 @@ extension Topology {
   }
 
   /// The same run with these addresses.
-  public func placing(_ addresses: [NodeID: String]) -> Topology {
+  package func placing(_ addresses: [NodeID: String]) -> Topology {
     with { for (id, address) in addresses { $0.nodes[id, default: NodePlacement()].address = address } }
   }
 
   /// The nodes' public keys; empty if links are not protected.
-  public var publicKeys: [NodeID: PublicKey] { security == .curve ? nodes.compactMapValues(\.publicKey) : [:] }
+  package var publicKeys: [NodeID: PublicKey] { security == .curve ? nodes.compactMapValues(\.publicKey) : [:] }
 
   /// The workers' loop in a simulation, where `simulation.leaves` lets any model behave like a script.
-  public var simulatedLoop: TrainingLoop { schedule.leaves.isEmpty ? model.loop : .script }
+  package var simulatedLoop: TrainingLoop { schedule.leaves.isEmpty ? model.loop : .script }
 
-  public var protocolKind: ProtocolKind { settings.kind }
+  package var protocolKind: ProtocolKind { settings.kind }
 
-  public var isSynchronous: Bool { protocolKind == .synchronous }
+  package var isSynchronous: Bool { protocolKind == .synchronous }
 
   /// Whether nodes sign their vectors.
-  public var areVectorsSigned: Bool { protocolKind.signs(with: quorums.servers) }
+  package var areVectorsSigned: Bool { protocolKind.signs(with: quorums.servers) }
 
   /// Whether servers agree on the inputs of each step and gather, and so can certify their final model.
-  public var agreesOnInputs: Bool { protocolKind.votes(with: quorums.servers) }
+  package var agreesOnInputs: Bool { protocolKind.votes(with: quorums.servers) }
 
   /// Why real nodes cannot sign; nil if they can, or need not.
   package var signatureProblem: String? {
@@ -289,7 +289,7 @@ extension Topology {
   package var keepsServersInStep: Bool { agreesOnInputs || quorums.servers.count == 1 || training.gatherEvery == 1 }
 
   /// The parameters of the protocol's state machines.
-  public var protocolConfiguration: ProtocolConfiguration {
+  package var protocolConfiguration: ProtocolConfiguration {
     let work = GradientPlan(training, on: model)
     return ProtocolConfiguration(
       quorums: quorums, training: work.machineTraining, settings: settings, rule: rule,
@@ -330,7 +330,7 @@ extension Topology {
   }
 
   /// Missing protection and fields without an effect, a sentence each. The run is permitted nevertheless.
-  public var warnings: [String] {
+  package var warnings: [String] {
     exposureWarnings + quorums.warnings(under: rule, settings) + leavingWarnings + protocolWarnings + graceWarnings
       + gatherWarnings
       + ignoredFields
@@ -363,5 +363,5 @@ extension Topology {
   }
 
   /// Whether more nodes have faults than the run tolerates.
-  public var isBeyondBounds: Bool { !excessFaults.isEmpty }
+  package var isBeyondBounds: Bool { !excessFaults.isEmpty }
 }

@@ -2,7 +2,7 @@ import ByzProtocol
 import CZeroMQ
 
 /// A node's role on the channel over which Byzantine servers send honest workers' momentums to Byzantine workers.
-public enum AdversaryBus: Sendable {
+package enum AdversaryBus: Sendable {
   case none
   /// A Byzantine server that publishes the momentums at this address.
   case publishing(at: String)

@@ -1,25 +1,25 @@
 import ByzProtocol
 
 /// A server's address, the address at which it listens, and the way to it.
-public struct Endpoint: Hashable, Sendable {
+package struct Endpoint: Hashable, Sendable {
   /// The address that peers connect to, such as `tcp://192.0.2.10:7000`.
-  public let address: String
+  package let address: String
   /// What the server binds, if that is not `address`, such as `tcp://*:7000`.
-  public let bind: String?
+  package let bind: String?
   /// The proxy through which this node connects to a TCP address, such as `socks5://localhost:1080`.
-  public let proxy: String?
+  package let proxy: String?
 
-  public init(address: String, bind: String? = nil, proxy: String? = nil) {
+  package init(address: String, bind: String? = nil, proxy: String? = nil) {
     self.address = address
     self.bind = bind
     self.proxy = proxy
   }
 
   /// Whether other hosts may have to reach the server.
-  public var isTCP: Bool { address.hasPrefix("tcp://") }
+  package var isTCP: Bool { address.hasPrefix("tcp://") }
 
   /// The endpoint for a node on the server's own host; nil if the server listens at the name of an interface.
-  public var onOwnHost: Endpoint? {
+  package var onOwnHost: Endpoint? {
     guard let bind, let listening = HostAndPort(bind) else { return Endpoint(address: bind ?? address) }
     if listening.host == "*" { return Endpoint(address: "tcp://127.0.0.1:\(listening.port)") }
     return listening.numericHost == nil ? nil : Endpoint(address: bind)

@@ -8,23 +8,23 @@ import ByzProtocol
 ///     byzsgd RUN: momentum 12 in generation 0 of worker-5 is HASH
 ///
 /// RUN is the digest of the topology, and HASH the vector's SHA-256 hash, both in hexadecimal.
-public struct KeySigner: Signer {
+package struct KeySigner: Signer {
   private let keys: LinkKeys
   private let run: [UInt8]
 
   /// - Parameters:
   ///   - keys: the node's own key, and the public keys of all nodes.
   ///   - run: the digest of the run's topology.
-  public init(_ keys: LinkKeys, run: [UInt8]) {
+  package init(_ keys: LinkKeys, run: [UInt8]) {
     self.keys = keys
     self.run = run
   }
 
-  public func sign(_ statement: Statement) -> SignedStatement {
+  package func sign(_ statement: Statement) -> SignedStatement {
     SignedStatement(statement, signature: keys.secretKey.sign(statement.text(run: run)))
   }
 
-  public func isGenuine(_ signed: SignedStatement) -> Bool { signed.isGenuine(under: keys.publicKeys, run: run) }
+  package func isGenuine(_ signed: SignedStatement) -> Bool { signed.isGenuine(under: keys.publicKeys, run: run) }
 
-  public func canSign(for author: NodeID) -> Bool { keys.publicKeys[author] == keys.secretKey.publicKey }
+  package func canSign(for author: NodeID) -> Bool { keys.publicKeys[author] == keys.secretKey.publicKey }
 }

@@ -1,8 +1,8 @@
 import CZeroMQ
 
 /// Why links could not be opened, or were lost.
-public struct LinkFailure: Error, CustomStringConvertible {
-  public let description: String
+package struct LinkFailure: Error, CustomStringConvertible {
+  package let description: String
 }
 
 extension LinkFailure {

@@ -6,7 +6,7 @@ import CZeroMQ
 ///
 /// Both ends are authenticated (CurveZMQ, ZeroMQ RFC 26): peers that dial a server accept only its public key, and a
 /// server admits only the owners of these keys (`Authenticator`).
-public struct LinkKeys: Sendable {
+package struct LinkKeys: Sendable {
   let secretKey: SecretKey
   let publicKeys: [NodeID: PublicKey]
   let owners: [LinkKey: NodeID]
@@ -14,7 +14,7 @@ public struct LinkKeys: Sendable {
   /// - Parameters:
   ///   - secretKey: the node's own key.
   ///   - publicKeys: the keys of all nodes, no two of them equal.
-  public init(secretKey: SecretKey, publicKeys: [NodeID: PublicKey]) {
+  package init(secretKey: SecretKey, publicKeys: [NodeID: PublicKey]) {
     self.secretKey = secretKey
     self.publicKeys = publicKeys
     owners = Dictionary(publicKeys.map { ($1.linkKey, $0) }) { first, _ in first }

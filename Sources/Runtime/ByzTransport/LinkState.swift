@@ -3,7 +3,7 @@ import ByzProtocol
 /// Whether a node's link to a peer works, or why it does not. Logs, tables and diagnoses all use these causes.
 ///
 /// The order of the cases is part of the wire format.
-public enum LinkState: String, CaseIterable, Codable, Sendable {
+package enum LinkState: String, CaseIterable, Codable, Sendable {
   case connected, testing, absent, lost, mute
   case unresolved, refused, silent, unanswered
   case wrongKey = "wrong_key", keyRejected = "key_rejected"
@@ -12,7 +12,7 @@ public enum LinkState: String, CaseIterable, Codable, Sendable {
   case proxyForbids = "proxy_forbids", proxyFails = "proxy_fails"
 
   /// What follows the name of the peer.
-  public var text: String {
+  package var text: String {
     switch self {
     case .connected: "is connected"
     case .testing: "only tests its links"
@@ -35,35 +35,35 @@ public enum LinkState: String, CaseIterable, Codable, Sendable {
   }
 
   /// Whether both ends have the right keys, and the same terms and version.
-  public var isUp: Bool { self == .connected || self == .testing }
+  package var isUp: Bool { self == .connected || self == .testing }
 
   /// Whether something has answered, and disagrees on a key, the terms or the version.
-  public var isMismatch: Bool { [.wrongKey, .keyRejected, .otherTerms, .otherVersion].contains(self) }
+  package var isMismatch: Bool { [.wrongKey, .keyRejected, .otherTerms, .otherVersion].contains(self) }
 
   /// Whether the cause is at the node that connects, and so says nothing about its peer.
-  public var isLocal: Bool { [.proxyUnusable, .proxyLogin, .proxyForbids].contains(self) }
+  package var isLocal: Bool { [.proxyUnusable, .proxyLogin, .proxyForbids].contains(self) }
 }
 
 /// A `LinkState` as a node sees it itself. Peers get only the state.
-public struct LinkCondition: Codable, Equatable, Error {
-  public let state: LinkState
+package struct LinkCondition: Codable, Equatable, Error {
+  package let state: LinkState
   /// Such as the peer's address, or the proxy's answer.
-  public let detail: String?
+  package let detail: String?
 
-  public init(_ state: LinkState, _ detail: String? = nil) {
+  package init(_ state: LinkState, _ detail: String? = nil) {
     self.state = state
     self.detail = detail
   }
 
-  public var text: String { state.text + (detail.map { " (\($0))" } ?? "") }
+  package var text: String { state.text + (detail.map { " (\($0))" } ?? "") }
 }
 
 /// What a site's node knows about the links of the run.
-public struct LinkView: Codable, Equatable, Sendable {
+package struct LinkView: Codable, Equatable, Sendable {
   /// Its own links, by peer.
-  public var own: [NodeID: LinkCondition] = [:]
+  package var own: [NodeID: LinkCondition] = [:]
   /// What each connected peer says about its links. It may lie.
-  public var claims: [NodeID: [NodeID: LinkState]] = [:]
+  package var claims: [NodeID: [NodeID: LinkState]] = [:]
 
-  public init() {}
+  package init() {}
 }

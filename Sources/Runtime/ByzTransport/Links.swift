@@ -2,7 +2,7 @@ import ByzCrypto
 import ByzProtocol
 
 /// A node's links to its peers. The sockets are in this process (`Transport`) or in another one (`RemoteLinks`).
-public protocol Links: AnyObject {
+package protocol Links: AnyObject {
   /// Ends a wait in `poll` from any thread.
   var waker: Waker { get }
 
@@ -35,10 +35,10 @@ public protocol Links: AnyObject {
 }
 
 /// Called for each event of the links.
-public typealias LinkHandler = (LinkEvent) throws -> Void
+package typealias LinkHandler = (LinkEvent) throws -> Void
 
 /// An event of the links.
-public enum LinkEvent: Sendable {
+package enum LinkEvent: Sendable {
   /// An event for the node's machine: a valid message, or one that another Byzantine node published.
   case event(Event)
   /// A change of a link.
@@ -46,7 +46,7 @@ public enum LinkEvent: Sendable {
 }
 
 /// A change of a link.
-public enum LinkStatus: Codable, Sendable {
+package enum LinkStatus: Codable, Sendable {
   /// A peer is connected again.
   case reconnected(NodeID)
   /// A peer's topology has another digest, `theirs`. Reported once for each peer; nil stands for nodes outside the run.
@@ -66,16 +66,16 @@ public enum LinkStatus: Codable, Sendable {
 }
 
 /// The state of a node's links.
-public struct LinkReport: Codable, Sendable {
-  public struct SilentPeer: Codable, Sendable {
-    public let peer: NodeID
-    public let condition: LinkCondition
+package struct LinkReport: Codable, Sendable {
+  package struct SilentPeer: Codable, Sendable {
+    package let peer: NodeID
+    package let condition: LinkCondition
   }
 
-  public var counters = TrafficCounters()
-  public var silentPeers: [SilentPeer] = []
+  package var counters = TrafficCounters()
+  package var silentPeers: [SilentPeer] = []
   /// The peers that should connect to this server, and never have.
-  public var unconnectedPeers: [NodeID] = []
+  package var unconnectedPeers: [NodeID] = []
   /// The CPU time of the separate process with the sockets, if there is one.
-  public var cpuSeconds = 0.0
+  package var cpuSeconds = 0.0
 }

@@ -5,7 +5,7 @@ import Glibc
 
 /// Waiting for the sockets, and serving those that are ready.
 extension Transport {
-  public func poll(atMost milliseconds: Int?, _ handle: LinkHandler) throws {
+  package func poll(atMost milliseconds: Int?, _ handle: LinkHandler) throws {
     try poll(atMost: milliseconds, or: nil, handle)
   }
 

@@ -2,14 +2,14 @@ import ByzProtocol
 
 /// From a message to the queues of its links.
 extension Transport {
-  public func enter(generation: Int) {
+  package func enter(generation: Int) {
     guard generation != codec.generation else { return }
     codec.generation = generation
     session.enter(generation: generation)
     hostVectors.releaseAll()
   }
 
-  public func send(_ message: Message, _ signed: SignedStatement? = nil, to receivers: [NodeID]) throws {
+  package func send(_ message: Message, _ signed: SignedStatement? = nil, to receivers: [NodeID]) throws {
     var links: [NodeID: DialedLink] = [:]
     // A peer that has not connected yet gets no messages. Later it requests the vectors that it lacks.
     let connected = try receivers.filter { peer in
@@ -43,12 +43,12 @@ extension Transport {
   }
 
   /// Publishes a message that `sender` sent to the other Byzantine nodes.
-  public func leak(_ message: Message, of sender: NodeID) throws {
+  package func leak(_ message: Message, of sender: NodeID) throws {
     try bus.publish(try OutgoingMessage(message, codec.with(node: sender)))
   }
 
   /// Sends `message` to `receivers` with changes to its header.
-  public func garble(_ message: Message, to receivers: [NodeID], _ damages: [Damage]) throws {
+  package func garble(_ message: Message, to receivers: [NodeID], _ damages: [Damage]) throws {
     let garbled = try OutgoingMessage(message, codec, damages).piece(at: 0, sequence: 0)
     for peer in receivers {
       if let link = try dialedLink(forSendingTo: peer) {

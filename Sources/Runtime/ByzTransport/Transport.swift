@@ -13,9 +13,9 @@ import Glibc
 /// Memory is bounded for each peer, whatever it sends: libzmq queues a few messages in each direction, a `SendQueue`
 /// keeps the newest R vectors of each kind, an `Assembly` one unfinished vector, and `Connections` closes
 /// connections that exceed their bounds.
-public final class Transport: Links {
-  public let waker: Waker
-  public internal(set) var counters = TrafficCounters()
+package final class Transport: Links {
+  package let waker: Waker
+  package internal(set) var counters = TrafficCounters()
 
   var codec: Codec
   var hostVectors: HostVectors
@@ -60,7 +60,7 @@ public final class Transport: Links {
   ///   - host: settings of a process that only runs links (`LinkHost`); nil in the node's own process.
   ///   - isTest: whether no node runs, and the links only exchange claims.
   /// - Throws: `LinkFailure`, which names the address that cannot be bound or connected to.
-  public init(
+  package init(
     _ codec: Codec, endpoints: [NodeID: Endpoint], keys: LinkKeys? = nil, bus adversaryBus: AdversaryBus = .none,
     isHonest: Bool = true, host: HostedLinks? = nil, isTest: Bool = false
   ) throws {
@@ -113,7 +113,7 @@ public final class Transport: Links {
     }
   }
 
-  public func countDropped(from peer: NodeID?, _ reason: String) {
+  package func countDropped(from peer: NodeID?, _ reason: String) {
     counters.countDropped(from: peer, reason)
   }
 }
@@ -121,9 +121,9 @@ public final class Transport: Links {
 // MARK: - Status
 
 extension Transport {
-  public var linkCPUSeconds: Double { 0 }
+  package var linkCPUSeconds: Double { 0 }
 
-  public func report(silentFor time: Duration) -> LinkReport {
+  package func report(silentFor time: Duration) -> LinkReport {
     let start = ContinuousClock.now - time
     let others = listener == nil ? [] : codec.connectingPeers
     let silent = (dialed.map(\.peer).filter { $0 < codec.node } + others).filter { isSilent($0, since: start) }

@@ -2,7 +2,7 @@ import ByzSystem
 import Glibc
 
 /// Ends a node's wait for the network from any thread.
-public final class Waker: Sendable {
+package final class Waker: Sendable {
   private let pipe: (readEnd: OwnedDescriptor, writeEnd: OwnedDescriptor)
   var readEnd: Int32 { pipe.readEnd.rawValue }
 
@@ -12,7 +12,7 @@ public final class Waker: Sendable {
   }
 
   /// Never blocks, since a full pipe already wakes the reader.
-  public func wake() { try? pipe.writeEnd.write(contentsOf: [1]) }
+  package func wake() { try? pipe.writeEnd.write(contentsOf: [1]) }
 
   func drain() { while pipe.readEnd.readAvailable(upTo: 64)?.count ?? 0 >= 64 {} }
 }

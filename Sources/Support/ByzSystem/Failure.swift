@@ -1,9 +1,9 @@
 /// An error with a message for the user.
-public struct Failure: Error, NodeError, Hashable, CustomStringConvertible {
-  public let description: String
+package struct Failure: Error, NodeError, Hashable, CustomStringConvertible {
+  package let description: String
   package let nodeStatus: Int32
 
-  public init(description: String, nodeStatus: Int32 = ExitStatus.failed) {
+  package init(description: String, nodeStatus: Int32 = ExitStatus.failed) {
     self.description = description
     self.nodeStatus = nodeStatus
   }

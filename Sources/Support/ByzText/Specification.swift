@@ -29,7 +29,7 @@ public struct Parameter: Sendable {
   public let isInteger: Bool
 
   /// An optional parameter, unless `isRequired`.
-  public init(
+  package init(
     name: String, defaultValue: Double? = nil, isRequired: Bool = false, explanation: String,
     range: ClosedRange<Double>,
     isInteger: Bool = false
@@ -43,12 +43,12 @@ public struct Parameter: Sendable {
   }
 
   /// `defaultValue` as text.
-  public var defaultText: String? { defaultValue?.asParameter }
+  package var defaultText: String? { defaultValue?.asParameter }
 }
 
 extension [Parameter] {
   /// Adds the default values of missing parameters to `given`.
-  public func completed(_ given: [String: Double]) -> [String: Double] {
+  package func completed(_ given: [String: Double]) -> [String: Double] {
     reduce(into: given) { values, parameter in
       if let defaultValue = parameter.defaultValue, values[parameter.name] == nil {
         values[parameter.name] = defaultValue
@@ -57,7 +57,7 @@ extension [Parameter] {
   }
 
   /// Why `given` does not match the parameters of `owner`; nil if it does.
-  public func violation(of given: [String: Double], for owner: String) -> String? {
+  package func violation(of given: [String: Double], for owner: String) -> String? {
     for name in given.keys.sorted() where !contains(where: { $0.name == name }) {
       let known = map(\.name).joined(separator: ", ")
       return "'\(owner)' has no parameter '\(name)'; it has \(known.isEmpty ? "none" : known)"

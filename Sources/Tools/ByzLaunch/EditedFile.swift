@@ -6,7 +6,7 @@ import Foundation
 /// permits.
 ///
 /// - Throws: if the file no longer contains `previous`, or cannot be written.
-public func editFile(at path: String, from previous: String, to text: String) throws(Failure) {
+package func editFile(at path: String, from previous: String, to text: String) throws(Failure) {
   // Compares bytes, since Foundation drops a byte order mark from text.
   guard FileManager.default.contents(atPath: path)?.elementsEqual(previous.utf8) == true else {
     throw Failure(description: "\(path) was changed by another program; run the command again")

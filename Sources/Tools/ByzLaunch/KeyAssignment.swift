@@ -7,14 +7,14 @@ import Foundation
 
 extension KeyDirectory {
   /// The directory `keys` beside the topology at `path`.
-  public static func beside(topology path: String) -> KeyDirectory {
+  package static func beside(topology path: String) -> KeyDirectory {
     KeyDirectory(path: "\(path.throughLastSlash)keys")
   }
 
   /// The secret key of `id`.
   ///
   /// - Throws: also if it does not match `listed`, the public key of `id` in the topology at `path`.
-  public func secretKey(of id: NodeID, matching listed: PublicKey?, in path: String) throws -> SecretKey {
+  package func secretKey(of id: NodeID, matching listed: PublicKey?, in path: String) throws -> SecretKey {
     let secret = try secretKey(of: "\(id)")
     guard let listed, listed != secret.publicKey else { return secret }
     throw Failure(
@@ -24,9 +24,9 @@ extension KeyDirectory {
 }
 
 /// Assigns keys to the nodes that lack one in a topology file. Everything is checked before anything is written.
-public struct KeyAssignment {
+package struct KeyAssignment {
   /// Whether a node has a key pair, or gets one.
-  public enum Decision: Hashable, Sendable {
+  package enum Decision: Hashable, Sendable {
     /// The topology file has the node's public key, and the key directory its secret key.
     case complete
     /// The topology file has the node's public key, but the key directory lacks its secret key.
@@ -40,9 +40,9 @@ public struct KeyAssignment {
   }
 
   /// Which nodes have keys, and which get new ones.
-  public let decisions: [NodeID: Decision]
+  package let decisions: [NodeID: Decision]
   /// The topology with the new keys; nil while nodes lack keys.
-  public let topology: Topology?
+  package let topology: Topology?
 
   private let draft: TopologyDraft
   private let directory: KeyDirectory
@@ -57,7 +57,7 @@ public struct KeyAssignment {
   ///   - nodes: the nodes that need a key; nil for all.
   /// - Throws: `TopologyError`, `KeyFailure`, or `Failure` if a secret key does not match the public key in
   ///   the file.
-  public init(file path: String, directory: KeyDirectory, nodes: Set<NodeID>? = nil) throws {
+  package init(file path: String, directory: KeyDirectory, nodes: Set<NodeID>? = nil) throws {
     let draft = try TopologyDraft(file: path)
     try draft.checkNodesAreListed()
     if let unknown = nodes?.filter({ draft.topology.nodes[$0] == nil }).min() {
@@ -89,7 +89,7 @@ public struct KeyAssignment {
   package var newKeys: [PublicKey] { secrets.values.map(\.publicKey) }
 
   /// Writes the new secret keys, then the topology.
-  public func write() throws {
+  package func write() throws {
     for (id, secret) in secrets.sorted(by: { $0.key < $1.key }) { try directory.write(secret, of: "\(id)") }
     if text != draft.text { try editFile(at: draft.path, from: draft.text, to: text) }
   }

@@ -10,7 +10,7 @@ import Foundation
 ///
 /// It starts processes, watches them and summarises their files. The nodes never contact it, and the result does not
 /// depend on it.
-public final class Launcher {
+package final class Launcher {
   private let topology: Topology
   private let directory: RunDirectory
   private let nodeGroup: any NodeGroup
@@ -47,7 +47,7 @@ public final class Launcher {
   /// Runs all nodes to their end and writes the summary.
   ///
   /// - Precondition: called on the main thread; nodes end with the thread that started them.
-  public func run() throws -> RunSummary {
+  package func run() throws -> RunSummary {
     let interruption = Interruption(nodeGroup.waker)
     defer { interruption.cancel() }
     try start()

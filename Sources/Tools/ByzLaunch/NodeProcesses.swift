@@ -4,22 +4,22 @@ import ByzSystem
 import Foundation
 
 /// How nodes are started and restarted.
-public struct StartPolicy: Codable, Sendable {
+package struct StartPolicy: Codable, Sendable {
   /// Whether all nodes were stopped, and continue from their checkpoints.
-  public var isResuming: Bool
+  package var isResuming: Bool
   /// Whether killed nodes are restarted.
-  public var restarts: Bool
+  package var restarts: Bool
   /// Where `server-0` serves its metrics for Prometheus; nil for nowhere.
-  public var metrics: WebAddress?
+  package var metrics: WebAddress?
 
-  public init(isResuming: Bool = false, restarts: Bool = true, metrics: WebAddress? = nil) {
+  package init(isResuming: Bool = false, restarts: Bool = true, metrics: WebAddress? = nil) {
     self.isResuming = isResuming
     self.restarts = restarts
     self.metrics = metrics
   }
 
   /// The number of ports that are reserved for servers. Those of workers follow.
-  public static let maxServers = 100
+  package static let maxServers = 100
 
   func metrics(of node: NodeID) -> WebAddress? {
     metrics?.advanced(by: node.index + (node.role == .worker ? Self.maxServers : 0))

@@ -6,7 +6,7 @@ import Foundation
 /// Runs all combinations of a grid, each in its own process, and records the results.
 ///
 /// Finished runs are reused. All processes end with the sweep.
-public final class Sweep {
+package final class Sweep {
   private let grid: Grid
   private let kind: RunKind
   private let jobs: Int
@@ -42,7 +42,7 @@ public final class Sweep {
   ///   - executable: the program `byzsgd`.
   ///   - display: shows progress and errors.
   /// - Throws: if `executable` cannot be read, or a program cannot be copied.
-  public init(
+  package init(
     _ combinations: [Grid.Combination], besides others: [Grid.Combination], of grid: Grid, as kind: RunKind,
     jobs: Int, keepsNodes: Bool, format: SweepTable.Format, directory: SweepDirectory, executable: String,
     display: Display
@@ -87,11 +87,11 @@ public final class Sweep {
   var excluded: [SweepRow] { others.filter { $0.summary != nil } }
 
   /// The columns of `results.csv` after the axes. Axes must have other names.
-  public static var columnNames: [String] { SweepRow.columns.map(\.name) }
+  package static var columnNames: [String] { SweepRow.columns.map(\.name) }
 
   /// Starts each Python program once, so that its errors appear before the first run, and warns about fields that runs
   /// ignore.
-  public func checkPrograms() throws {
+  package func checkPrograms() throws {
     var described: [[String]: Topology] = [:]
     var idle: [String: Int] = [:]
     for topology in waiting.map(\.topology) {
@@ -115,7 +115,7 @@ public final class Sweep {
   ///
   /// - Parameter script: a script for `sbatch` whose tasks call `run(task:of:)`; nil to run everything here.
   /// - Precondition: runs on the main thread, since the processes end with their parent thread.
-  public func run(submitting script: String? = nil) throws -> Int32 {
+  package func run(submitting script: String? = nil) throws -> Int32 {
     try supervising { interruption in
       try begin()
       if let script { try follow(script, interruption) } else { try work(interruption) }
@@ -129,7 +129,7 @@ public final class Sweep {
   }
 
   /// Makes the runs of one of `count` tasks of a job array, and returns the exit status. Writes no table.
-  public func run(task: Int, of count: Int) throws -> Int32 {
+  package func run(task: Int, of count: Int) throws -> Int32 {
     // Ids are hashes, so their order spreads slow and fast runs over the tasks.
     let ids = Set(rows.compactMap { $0.run?.id }).sorted()
     let own = Set(stride(from: task, to: ids.count, by: count).map { ids[$0] })

@@ -11,15 +11,15 @@ import Foundation
 /// The directory of a sweep, locked by it: its results, and a directory for each finished run in `runs`.
 ///
 /// Unfinished runs are in the directory `running`, or in `tasks` for a `JobArray`, so those in `runs` are complete.
-public final class SweepDirectory {
-  public let path: String
+package final class SweepDirectory {
+  package let path: String
   /// The directory of this process's unfinished runs.
   private let running: String
 
   /// Creates the directory at the absolute `path`, or opens it if a sweep created it.
   ///
   /// - Parameter task: the index of this process in a `JobArray`. A task takes no lock, and must write only runs.
-  public init(path: String, task: Int? = nil) throws(Failure) {
+  package init(path: String, task: Int? = nil) throws(Failure) {
     self.path = path
     // A repeated task may run while its predecessor still does.
     running = task.map { "\(path)/tasks/\($0)-\(UUID().uuidString.prefix(8))" } ?? "\(path)/running"
@@ -50,10 +50,10 @@ public final class SweepDirectory {
 
   private static let lockName = ".sweep"
 
-  public var results: String { "\(path)/results.csv" }
-  public var table: String { "\(path)/table.md" }
+  package var results: String { "\(path)/results.csv" }
+  package var table: String { "\(path)/table.md" }
   /// The directory for the script and the logs of a `JobArray`.
-  public var tasks: String { "\(path)/tasks" }
+  package var tasks: String { "\(path)/tasks" }
 
   func finished(_ run: SweptRun) -> RunDirectory { RunDirectory(path: "\(path)/runs/\(run.id)", beneath: path) }
 

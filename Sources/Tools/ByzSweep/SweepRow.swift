@@ -5,7 +5,7 @@ import ByzTopology
 import Foundation
 
 /// How the runs of a sweep are executed.
-public enum RunKind: String, Sendable {
+package enum RunKind: String, Sendable {
   /// Each in one process, with virtual time.
   case simulated
   /// With a process for each node.

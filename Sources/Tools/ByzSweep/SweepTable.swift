@@ -7,7 +7,7 @@ import Foundation
 
 /// The results of a sweep as a table: a column for each value of one axis, a row for each combination of the others,
 /// and means over the seeds.
-public struct SweepTable {
+package struct SweepTable {
   private let grid: Grid
   private let rows: [SweepRow]
   private let metric: Grid.Metric
@@ -35,7 +35,7 @@ public struct SweepTable {
   }
 
   /// The format of a table.
-  public enum Format: String, CaseIterable, Sendable {
+  package enum Format: String, CaseIterable, Sendable {
     /// Markdown, also readable as text.
     case markdown
     /// A LaTeX `tabular`.

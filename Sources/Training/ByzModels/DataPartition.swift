@@ -5,9 +5,9 @@ import ByzText
 /// How training examples are divided among the workers, including Byzantine ones.
 ///
 /// Equal arguments give equal shares, so each node computes its own share without communication.
-public struct DataPartition: Hashable, Sendable {
+package struct DataPartition: Hashable, Sendable {
   /// The methods of division.
-  public enum Kind: String, CaseIterable, Sendable {
+  package enum Kind: String, CaseIterable, Sendable {
     /// Random shares of equal size.
     case equal
     /// Shares of every class are drawn from a Dirichlet distribution.
@@ -46,18 +46,18 @@ public struct DataPartition: Hashable, Sendable {
   }
 
   /// The method.
-  public let kind: Kind
+  package let kind: Kind
   /// The value of its parameter; 0 if it has none.
-  public let value: Double
+  package let value: Double
 
   /// A method with its parameter.
-  public init(_ kind: Kind, _ value: Double = 0) {
+  package init(_ kind: Kind, _ value: Double = 0) {
     self.kind = kind
     self.value = value
   }
 
   /// Equal shares.
-  public static let equal = DataPartition(.equal)
+  package static let equal = DataPartition(.equal)
 
   /// Divides examples among workers.
   ///
@@ -67,7 +67,7 @@ public struct DataPartition: Hashable, Sendable {
   ///   - seed: the run's seed.
   /// - Returns: the ascending indices of each worker's examples. Shares are disjoint and contain all examples, except
   ///   that with `own` every worker has all. No share is empty, unless there are fewer examples than workers.
-  public func shares(of labels: [UInt8], among workers: Int, seed: UInt64) -> [[Int]] {
+  package func shares(of labels: [UInt8], among workers: Int, seed: UInt64) -> [[Int]] {
     if kind == .own { return Array(repeating: Array(labels.indices), count: workers) }
     var generator = SeededGenerator(seed: seed, path: [RandomPurpose.partition])
     let order = generator.permutation(of: labels.count)
@@ -104,7 +104,7 @@ public struct DataPartition: Hashable, Sendable {
   ///
   /// Sizes differ by at most one; the first workers have the larger shares. With fewer examples than workers, the last
   /// shares are empty.
-  public static func independent(of count: Int, among workers: Int, seed: UInt64) -> [[Int]] {
+  package static func independent(of count: Int, among workers: Int, seed: UInt64) -> [[Int]] {
     equal.shares(of: Array(repeating: 0, count: count), among: workers, seed: seed)
   }
 
@@ -157,7 +157,7 @@ public struct DataPartition: Hashable, Sendable {
 
 extension DataPartition: CustomStringConvertible {
   /// The partition as in a topology, for example `dirichlet:alpha=0.1`.
-  public var description: String { specification.description }
+  package var description: String { specification.description }
 
   /// The settings on which all nodes must agree; empty for equal shares.
   package var digestInput: [String] { self == .equal ? [] : ["partition \(self)"] }

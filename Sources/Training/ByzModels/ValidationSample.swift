@@ -1,11 +1,11 @@
 /// The examples on which a model was validated. The sampling errors of its metrics follow from these numbers.
-public struct ValidationSample: Codable, Equatable, Sendable {
+package struct ValidationSample: Codable, Equatable, Sendable {
   /// The counts of one label. Both arrays have two numbers: for the examples without the label, and for those with it.
-  public struct Label: Codable, Equatable, Sendable {
+  package struct Label: Codable, Equatable, Sendable {
     /// Without the examples of which it is unknown whether they have the label.
-    public var examples: [Int]
+    package var examples: [Int]
     /// Those of `examples` on which the model is right.
-    public var right: [Int]
+    package var right: [Int]
 
     fileprivate func isPossible(among total: Int) -> Bool {
       examples.count == 2 && right.count == 2 && zip(right, examples).allSatisfy { 0 <= $0 && $0 <= $1 && $1 <= total }
@@ -13,25 +13,25 @@ public struct ValidationSample: Codable, Equatable, Sendable {
   }
 
   /// The number of examples, at least 1. All tokens of a text, or all pixels of an image, are one example.
-  public var examples: Int
+  package var examples: Int
   /// By class: the number of examples in which it occurs. Nil if the model has no recalls.
-  public var classes: [Int]?
+  package var classes: [Int]?
   /// By class: the examples on which the model is right. Only for too many classes to have their recalls as metrics.
-  public var recognised: [Int]?
+  package var recognised: [Int]?
   /// Nil unless an example can have several labels, for each of which the model has an output.
-  public var labels: [Label]?
+  package var labels: [Label]?
   /// The standard error of the mean loss; nil if the losses of single examples are unknown.
-  public var error: Double?
+  package var error: Double?
   /// The number of examples whose loss is infinite or NaN; nil if there are none.
-  public var overflows: Int?
+  package var overflows: Int?
   /// A Flower app's weight of these results in means, if that is not `examples`. It may count batches, for example.
-  public var weight: Int?
+  package var weight: Int?
 
   /// As `MAX_COUNTED_CLASSES` in `sample.py`.
   private static let maxClasses = 100_000
 
   /// A sample of which only `examples` must be known.
-  public init(examples: Int, classes: [Int]? = nil, error: Double? = nil) {
+  package init(examples: Int, classes: [Int]? = nil, error: Double? = nil) {
     self.examples = examples
     self.classes = classes
     self.error = error

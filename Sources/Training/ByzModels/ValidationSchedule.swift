@@ -1,5 +1,5 @@
 /// Decides with which gradients a worker measures the global model on its own data: at intervals, and at the end.
-public struct ValidationSchedule: Sendable {
+package struct ValidationSchedule: Sendable {
   private let every: Int
   private let steps: Int
   private let gradientsPerStep: Int
@@ -11,7 +11,7 @@ public struct ValidationSchedule: Sendable {
   ///   - every: the interval, in steps of the protocol.
   ///   - steps: the number of models that the worker gets, with the final one.
   ///   - gradientsPerStep: how many gradients the worker requests in a full step.
-  public init(every: Int, steps: Int, gradientsPerStep: Int) {
+  package init(every: Int, steps: Int, gradientsPerStep: Int) {
     self.every = every
     self.steps = steps
     self.gradientsPerStep = gradientsPerStep

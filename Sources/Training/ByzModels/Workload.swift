@@ -8,7 +8,7 @@ import Foundation
 /// The model that a run trains, with its data.
 ///
 /// To add a kind of model, conform to `WorkloadKind` and add the type to `Workloads.kinds`.
-public protocol Workload: Hashable, Sendable {
+package protocol Workload: Hashable, Sendable {
   /// The parameter tensors, in the order of the flat vector.
   var tensors: [ParameterShape] { get }
 
@@ -75,10 +75,10 @@ public protocol Workload: Hashable, Sendable {
 
 extension Workload {
   /// The number d of parameters.
-  public var dimension: Int { tensors.dimension }
+  package var dimension: Int { tensors.dimension }
 
   /// The trainable tensors, which excludes the statistics.
-  public var trainedTensors: [ParameterShape] {
+  package var trainedTensors: [ParameterShape] {
     var rest = dimension - statistics
     return tensors.prefix { tensor in
       rest -= tensor.count
@@ -87,84 +87,84 @@ extension Workload {
   }
 
   /// The size of the trainable part as text, for example `5 parameters in 2 tensors`.
-  public var trainedText: String {
+  package var trainedText: String {
     let count = trainedTensors.count
     return "\(dimension - statistics) parameters in \(count) tensor\(count == 1 ? "" : "s")"
   }
 
   /// 0 by default.
-  public var statistics: Int { 0 }
+  package var statistics: Int { 0 }
 
   /// False by default.
-  public var usesStatistics: Bool { false }
+  package var usesStatistics: Bool { false }
 
   /// False by default.
-  public var hasOwnOptimizer: Bool { false }
+  package var hasOwnOptimizer: Bool { false }
 
   /// The node by default.
-  public var loop: TrainingLoop { .node }
+  package var loop: TrainingLoop { .node }
 
   /// True by default.
-  public var isDescribed: Bool { true }
+  package var isDescribed: Bool { true }
 
   /// By default, the tensors are known.
-  public func described(seed: UInt64) -> Self { self }
+  package func described(seed: UInt64) -> Self { self }
 
   /// By default, there are no processes.
-  public func release() {}
+  package func release() {}
 
   /// By default, all workers have equal shares.
-  public func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? { nil }
+  package func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? { nil }
 
   /// By default, label flipping is the only supported poison.
-  public func violation(of poison: Poison) -> String? {
+  package func violation(of poison: Poison) -> String? {
     poison != .flippedLabels ? "needs a classifier with examples: use model.architecture or model.python" : nil
   }
 
   /// By default, uniform in ±1 / sqrt(fan-in), with the same bits on every platform.
-  public func initialParameters(seed: UInt64) -> Vector { tensors.initialParameters(seed: seed) }
+  package func initialParameters(seed: UInt64) -> Vector { tensors.initialParameters(seed: seed) }
 
   /// Empty by default.
-  public func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] { [] }
+  package func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] { [] }
 }
 
 /// The settings of a run that a workload needs.
-public struct WorkloadRun: Sendable {
+package struct WorkloadRun: Sendable {
   /// The seed of all random numbers in the run.
-  public let seed: UInt64
+  package let seed: UInt64
   /// The number of shares into which the examples are partitioned: the highest worker index plus one. If ids have gaps,
   /// the shares of the missing workers stay unused, so that the others keep theirs.
-  public let workers: Int
+  package let workers: Int
   /// The number of examples in a mini-batch.
-  public let batch: Int
+  package let batch: Int
   /// The absolute path of the node's own data directory; nil for the workload's.
-  public let dataPath: String?
+  package let dataPath: String?
   /// The number of optimizer steps for each requested gradient, if the workload has its own optimizer.
-  public let localSteps: Int
+  package let localSteps: Int
   /// The number of gradients that a worker requests in the whole run.
-  public let steps: Int
+  package let steps: Int
   /// The number of threads for the user's program.
-  public let threads: Int
+  package let threads: Int
   /// The directory in which the user's program keeps a worker's secret and state; nil outside of real workers.
-  public let state: StateDirectory?
+  package let state: StateDirectory?
   /// Examples that the workers of this process share. Nil for a single worker, which loads only its own share.
-  public let common: CommonExamples?
+  package let common: CommonExamples?
   /// When a worker evaluates the global model on its own data; nil for never.
-  public var validation: ValidationSchedule?
+  package var validation: ValidationSchedule?
   /// How a worker balances classes when it samples examples.
-  public var balance = Balance.none
+  package var balance = Balance.none
   /// The public examples that a worker adds to its own; nil for none.
-  public var publicExamples: PublicExamples?
+  package var publicExamples: PublicExamples?
   /// See `TrainingParameters.examplesPerRound`.
-  public var examplesPerRound: Int?
+  package var examplesPerRound: Int?
   /// Whether the rule needs the worker's weight.
-  public var isWeighted = false
+  package var isWeighted = false
   /// Whether the worker gets all examples of its directory, whatever the partition is. Only for attackers.
-  public var usesAllExamples = false
+  package var usesAllExamples = false
   /// The attack whose success an evaluator measures; nil for none.
-  public var targetedPoison: Poison?
+  package var targetedPoison: Poison?
   /// Whether a user's program draws batches and noise from `seed`, which all nodes know. Only for simulations.
-  public var isReproducible = false
+  package var isReproducible = false
   /// The worker's differential privacy settings; nil without privacy.
   package var privacy: PrivateRun?
   /// Whether gradients are used only for a site's evaluation, and never sent. If so, a ledger's limit does not apply.
@@ -187,21 +187,21 @@ public struct WorkloadRun: Sendable {
   }
 
   /// A directory for state that a worker's program restores after a restart, such as the optimizer's.
-  public struct StateDirectory: Sendable {
+  package struct StateDirectory: Sendable {
     /// An absolute path.
-    public let path: String
+    package let path: String
     /// The number of gradients between two writes; 0 for never.
-    public let every: Int
+    package let every: Int
 
     /// The directory at `path`, in which the state is saved after every `every` gradients.
-    public init(path: String, every: Int) {
+    package init(path: String, every: Int) {
       self.path = path
       self.every = every
     }
   }
 
   /// The settings of one node's run.
-  public init(
+  package init(
     seed: UInt64, workers: Int, batch: Int, dataPath: String? = nil, localSteps: Int = 1, steps: Int = 1,
     threads: Int = 1, state: StateDirectory? = nil, common: CommonExamples? = nil
   ) {
@@ -242,30 +242,30 @@ extension WorkloadKind {
 }
 
 /// The result of a worker's mini-batch.
-public struct GradientSample: Sendable {
+package struct GradientSample: Sendable {
   /// The gradient of the mean loss over the batch, of length d, before clipping and weight decay.
-  public let gradient: Vector
+  package let gradient: Vector
   /// The mean loss over the batch, at the same parameters.
-  public let loss: Double
+  package let loss: Double
   /// The number of the worker's own training examples; nil if that is unknown or private.
-  public var trainingExamples: Int?
+  package var trainingExamples: Int?
   /// The worker's weight for `fedavg`; nil for `trainingExamples`, or 1 without them.
-  public var weight: Double?
+  package var weight: Double?
   /// The number of the worker's examples that were skipped so far because they cannot be used.
-  public let skippedExamples: Int
+  package let skippedExamples: Int
   /// Whether the worker's own training loop has ended early (`TrainingLoop.mayEndEarly`). The gradient is then NaN.
-  public let hasLeft: Bool
+  package let hasLeft: Bool
   /// The quality of the global model on the worker's own validation data, if it was measured.
-  public var validation: Evaluation?
+  package var validation: Evaluation?
   /// How often the user's program has reset its optimizer since the previous sample.
-  public var resets = 0
+  package var resets = 0
   /// New warnings from the user's program.
-  public var warnings: [String] = []
+  package var warnings: [String] = []
   /// The privacy budget that the worker has spent on the run so far; nil if unchanged, and NaN if unknown.
-  public var epsilon: Double?
+  package var epsilon: Double?
 
   /// A gradient with its loss.
-  public init(
+  package init(
     gradient: Vector, loss: Double, skippedExamples: Int = 0, hasLeft: Bool = false, validation: Evaluation? = nil
   ) {
     self.validation = validation
@@ -285,7 +285,7 @@ public struct GradientSample: Sendable {
 ///
 /// A source belongs to one worker of one run. Its mini-batches depend on (step, draw) alone. So a worker that restarts
 /// or skips steps computes the same gradients, and simulations are repeatable. Only private gradients never repeat.
-public protocol GradientSource {
+package protocol GradientSource {
   /// The gradient at `parameters` on one mini-batch.
   ///
   /// - Parameters:
@@ -317,16 +317,16 @@ public protocol GradientSource {
 
 extension GradientSource {
   /// By default, there are no validation data.
-  public func finish(with parameters: Vector) -> Evaluation? { nil }
+  package func finish(with parameters: Vector) -> Evaluation? { nil }
 
   /// By default, there is no such program.
-  public func awaitEnd(unless isCancelled: () -> Bool) {}
+  package func awaitEnd(unless isCancelled: () -> Bool) {}
 
   /// By default, there are none.
-  public var finalWarnings: [String] { [] }
+  package var finalWarnings: [String] { [] }
 
   /// The gradient at `parameters` on one mini-batch, without poison.
-  public func gradient(at parameters: Vector, step: Int, draw: Int) throws -> GradientSample {
+  package func gradient(at parameters: Vector, step: Int, draw: Int) throws -> GradientSample {
     try gradient(at: parameters, step: step, draw: draw, poison: nil, work: nil)
   }
 }
@@ -360,23 +360,23 @@ package protocol DescendingSource: GradientSource {
 }
 
 /// The quality of a model on a test set, or by a formula.
-public struct Evaluation: Equatable, Sendable {
+package struct Evaluation: Equatable, Sendable {
   /// The fraction of correctly classified examples, from 0 to 1. Nil if the model does not classify.
-  public let accuracy: Double?
+  package let accuracy: Double?
   /// The mean loss over the examples.
-  public let loss: Double
+  package let loss: Double
   /// False if the user's program has reported no loss. `loss` is then NaN.
   package var hasLoss = true
   /// Further metrics by name: those of the user's program, the recall of each class, and `attack_success`.
-  public let metrics: [String: Double]
+  package let metrics: [String: Double]
   /// New warnings from the user's program, for example about an omitted metric.
-  public var warnings: [String] = []
+  package var warnings: [String] = []
   /// Sample statistics for confidence intervals; nil if the user's program provides none. Servers do not record them.
-  public var sample: ValidationSample?
+  package var sample: ValidationSample?
 
   /// The name of the metric for a targeted `Poison`: the fraction of attacked test examples that are classified as the
   /// target. For a backdoor, these are the examples of all other classes, with the trigger added.
-  public static let attackSuccess = "attack_success"
+  package static let attackSuccess = "attack_success"
 
   package static let maxMetrics = 64
 
@@ -386,7 +386,7 @@ public struct Evaluation: Equatable, Sendable {
   }
 
   /// The result of a measurement.
-  public init(accuracy: Double? = nil, loss: Double, metrics: [String: Double] = [:]) {
+  package init(accuracy: Double? = nil, loss: Double, metrics: [String: Double] = [:]) {
     self.accuracy = accuracy
     self.loss = loss
     self.metrics = metrics
@@ -395,7 +395,7 @@ public struct Evaluation: Equatable, Sendable {
 
 extension Evaluation: CustomStringConvertible {
   /// For example `accuracy 0.9612, loss 0.1295`.
-  public var description: String { text(naming: []) }
+  package var description: String { text(naming: []) }
 
   package func text(naming classes: [String]) -> String {
     Self.texts(accuracy: accuracy, loss: loss, metrics: metrics, naming: classes).joined(separator: ", ")
@@ -417,7 +417,7 @@ extension Evaluation: CustomStringConvertible {
 }
 
 /// Evaluates models, each time on a whole test set or by a formula.
-public protocol Evaluator {
+package protocol Evaluator {
   /// Evaluates the model with these `parameters`, a vector of length d.
   func evaluate(_ parameters: Vector) throws -> Evaluation
 }

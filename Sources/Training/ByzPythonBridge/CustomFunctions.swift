@@ -6,9 +6,9 @@ import Foundation
 ///
 /// State machines cannot handle errors, so a function that fails returns a vector of NaNs. The caller of the machine
 /// must check `failure`.
-public final class CustomFunctions: @unchecked Sendable {  // Safe: everything that changes is behind the lock.
+package final class CustomFunctions: @unchecked Sendable {  // Safe: everything that changes is behind the lock.
   /// The functions of this process.
-  public static let shared = CustomFunctions()
+  package static let shared = CustomFunctions()
 
   init() {}
 
@@ -22,7 +22,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
   private var classes: Set<CustomFunction> = []
 
   /// Which object of a class a call goes to. A copy of it serves a call that must not change its state.
-  public struct Object: Encodable {
+  package struct Object: Encodable {
     let number: Int
     let isCopy: Bool
   }
@@ -33,7 +33,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
   func isClass(_ function: CustomFunction) -> Bool { lock.withLock { classes.contains(function) } }
 
   /// The first error; nil if there was none.
-  public var failure: (any Error)? { lock.withLock { firstFailure } }
+  package var failure: (any Error)? { lock.withLock { firstFailure } }
 
   private struct Request: Encodable {
     let location, name: String
@@ -92,7 +92,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
   }
 
   /// The result of `function` for `vectors`; NaNs if any function has failed.
-  public func call(
+  package func call(
     _ function: CustomFunction, on object: Object? = nil, of vectors: [Vector], knowing facts: CustomFunction.Facts
   ) -> Vector {
     lock.withLock {
@@ -104,7 +104,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
   }
 
   /// Checks that these `functions` exist and have the given parameters. Returns the first problem, or nil.
-  public func problem(with functions: Set<CustomFunction>) -> String? {
+  package func problem(with functions: Set<CustomFunction>) -> String? {
     lock.withLock {
       if functions.isEmpty { return nil }
       if let known = problems[functions] { return known }
@@ -130,7 +130,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
   }
 
   /// Ends the process. The next call starts a new one.
-  public func release() { lock.withLock { end() } }
+  package func release() { lock.withLock { end() } }
 
   private func end() {
     memory = nil

@@ -8,7 +8,7 @@ extension PythonModel {
   ///
   /// - Parameter local: as for `writeAdditions`.
   /// - Throws: an error in the program, or the reason why it cannot save the model.
-  public func save(_ parameters: Vector, seed: UInt64, local: (state: String, step: Int)?, to path: String) throws {
+  package func save(_ parameters: Vector, seed: UInt64, local: (state: String, step: Int)?, to path: String) throws {
     program.place(output: Confinement.current?.sandbox == nil ? nil : parentDirectory(of: path), state: local?.state)
     defer { release() }
     let request = PythonRequest(task: .save, step: local?.step, state: local?.state, path: path)

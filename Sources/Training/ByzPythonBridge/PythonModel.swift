@@ -9,7 +9,7 @@ import ByzText
 ///
 /// A topology that describes what the program trains can be read and compared without running it. `CodeConsent` decides
 /// whether the program may run.
-public struct PythonModel: Hashable, Sendable {
+package struct PythonModel: Hashable, Sendable {
   private(set) var program: PythonProgram
   /// The absolute path of the data directory. Nodes can have their own.
   package var dataPath: String
@@ -27,7 +27,7 @@ public struct PythonModel: Hashable, Sendable {
   package var isFlowerApp: Bool { source.isFlowerApp }
 
   /// The same model with its program at `path`.
-  public func running(_ path: String) -> PythonModel {
+  package func running(_ path: String) -> PythonModel {
     var model = self
     model.program = PythonProgram(source.moved(to: path), program.options)
     return model
@@ -131,45 +131,45 @@ public struct PythonModel: Hashable, Sendable {
 
 extension Workload {
   /// This workload as a user's Python program, with its arguments, data and description; nil if it is built in.
-  public var python: PythonModel? { self as? PythonModel }
+  package var python: PythonModel? { self as? PythonModel }
 
   /// The path of the user's program; empty if the workload is built in.
-  public var sources: [String] { python.map { [$0.program.path] } ?? [] }
+  package var sources: [String] { python.map { [$0.program.path] } ?? [] }
 }
 
 extension PythonModel: Workload {
   /// The trained tensors, then the statistics.
-  public var tensors: [ParameterShape] { description?.tensors ?? [] }
+  package var tensors: [ParameterShape] { description?.tensors ?? [] }
 
   /// The number of elements of the statistics.
-  public var statistics: Int { description?.statisticTensors.reduce(0) { $0 + $1.count } ?? 0 }
+  package var statistics: Int { description?.statisticTensors.reduce(0) { $0 + $1.count } ?? 0 }
 
   /// True if the program has buffers that affect the output.
-  public var usesStatistics: Bool { description?.statisticTensors.contains { !$0.isPlaceholder } ?? false }
+  package var usesStatistics: Bool { description?.statisticTensors.contains { !$0.isPlaceholder } ?? false }
 
   /// True if the program has its own optimizer.
-  public var hasOwnOptimizer: Bool { description?.hasOwnOptimizer ?? false }
+  package var hasOwnOptimizer: Bool { description?.hasOwnOptimizer ?? false }
 
   /// `script` if the program calls `byzsgd.join`.
-  public var loop: TrainingLoop { description?.loop ?? .node }
+  package var loop: TrainingLoop { description?.loop ?? .node }
 
   /// True if the topology or the program has described the tensors.
-  public var isDescribed: Bool { description != nil }
+  package var isDescribed: Bool { description != nil }
 
   /// Starts the program, unless the tensors are known.
-  public func described(seed: UInt64) throws -> PythonModel { try isDescribed ? self : redescribed(seed: seed) }
+  package func described(seed: UInt64) throws -> PythonModel { try isDescribed ? self : redescribed(seed: seed) }
 
   /// Ends the program's process.
-  public func release() { program.stop() }
+  package func release() { program.stop() }
 
   /// The program's initial parameters.
-  public func initialParameters(seed: UInt64) throws -> Vector {
+  package func initialParameters(seed: UInt64) throws -> Vector {
     let result: (answer: PythonAcknowledgement, vector: Vector) = try perform(PythonRequest(task: .start), seed: seed)
     return result.vector
   }
 
   /// The source of the gradients that the program computes.
-  public func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
+  package func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
     // The workers of a simulation share this model.
     let model = try (run.common == nil ? self : forOneOfSeveralWorkers(seed: run.seed))
     if let problem = missingFiles(trainingPaths: [run.dataPath], testPaths: []).first {
@@ -189,7 +189,7 @@ extension PythonModel: Workload {
   }
 
   /// The worker's share after the program's first gradient. A private worker does not tell.
-  public func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? {
+  package func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? {
     if partition == .equal || run.privacy != nil { return nil }
     let start = try initialParameters(seed: run.seed)
     let model = try forOneOfSeveralWorkers(seed: run.seed)
@@ -197,19 +197,19 @@ extension PythonModel: Workload {
   }
 
   /// The data directories of a Flower app that do not exist. It would find its own files instead.
-  public func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] {
+  package func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] {
     let paths = Set(trainingPaths.union(testPaths).map { $0 ?? dataPath })
     return paths.filter { isFlowerApp && !isDirectory($0) }.sorted().map { "data: there is no directory \($0)" }
   }
 
   /// Nil, since only the program knows its examples.
-  public func violation(of poison: Poison) -> String? { nil }
+  package func violation(of poison: Poison) -> String? { nil }
 
   /// The program's evaluation.
-  public func evaluator(in run: WorkloadRun) throws -> any Evaluator { PythonEvaluator(model: self, run: run) }
+  package func evaluator(in run: WorkloadRun) throws -> any Evaluator { PythonEvaluator(model: self, run: run) }
 
   /// What the program trains. The program itself can differ between nodes.
-  public var digestInput: [String] {
+  package var digestInput: [String] {
     guard let description else { return ["model python"] + partition.digestInput }
     return partition.digestInput + ["model python loss \(description.loss) statistics \(description.statistics)"]
       + (description.hasOwnOptimizer ? ["optimizer own"] : []) + (loop == .script ? ["loop own"] : [])
@@ -217,7 +217,7 @@ extension PythonModel: Workload {
   }
 
   /// The program with its tensors, so that a reader need not run it.
-  public var yaml: [String] {
+  package var yaml: [String] {
     let last = lastArguments.isEmpty ? [] : ["last_arguments: \(lastArguments.yamlList)"]
     let fields = source.yaml + options.yaml + last + descriptionFields
     return [

@@ -321,7 +321,7 @@ extension PythonDescription: Decodable {
 
 extension ParameterShape: Decodable {
   /// Decodes `[name, [size, ...]]`.
-  public init(from decoder: any Decoder) throws {
+  package init(from decoder: any Decoder) throws {
     var parts = try decoder.unkeyedContainer()
     self.init(name: try parts.decode(String.self), shape: try parts.decode([Int].self), fanIn: 1)
   }

@@ -14,7 +14,7 @@ extension Swarm {
   ///   - steps: the number of steps; by default 100, or fewer in one of ten scenarios.
   ///   - isAgreed: whether the protocol is `agreed` instead of `paper`.
   ///   - servers: n_ps of an agreed scenario; drawn if nil.
-  public static func scenario(seed: UInt64, steps: Int? = nil, isAgreed: Bool = false, servers: Int? = nil) -> Topology
+  package static func scenario(seed: UInt64, steps: Int? = nil, isAgreed: Bool = false, servers: Int? = nil) -> Topology
   {
     var draw = Draw(seed: seed)
     draw.kind = isAgreed ? .agreed : .paper

@@ -8,16 +8,16 @@ import Synchronization
 
 extension Swarm {
   /// The progress of a swarm test.
-  public struct Tally: Sendable {
-    public var scenarios = 0
+  package struct Tally: Sendable {
+    package var scenarios = 0
     /// The timely scenarios in which some workers are prompt, and so must be in every step.
-    public var withPromptWorkers = 0
+    package var withPromptWorkers = 0
     /// The total number of steps.
-    public var steps = 0
+    package var steps = 0
     /// In the order of their seeds.
-    public var findings: [Finding] = []
+    package var findings: [Finding] = []
     /// The seeds of the scenarios that stalled as the protocol permits, in ascending order.
-    public var excusedStalls: [StallExcuse: [UInt64]] = [:]
+    package var excusedStalls: [StallExcuse: [UInt64]] = [:]
 
     fileprivate mutating func add(_ verdict: Verdict) {
       scenarios += 1

@@ -12,7 +12,7 @@ extension Swarm {
   /// - Parameters:
   ///   - seed: determines the scenario, and is the seed of the run.
   ///   - steps: the number of steps; by default 100, or fewer in one of ten scenarios.
-  public static func synchronousScenario(seed: UInt64, steps: Int? = nil) -> Topology {
+  package static func synchronousScenario(seed: UInt64, steps: Int? = nil) -> Topology {
     var draw = Draw(seed: seed, isSynchronous: true)
     let isCalm = draw.happens(0.5)
     let quorums = draw.synchronousQuorums()

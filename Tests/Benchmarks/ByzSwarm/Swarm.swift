@@ -4,16 +4,16 @@ import ByzSimulation
 import ByzTopology
 
 /// Swarm tests: many small random runs, as hostile as the declared bounds permit.
-public enum Swarm {
+package enum Swarm {
   /// A scenario that violates an invariant.
-  public struct Finding: Sendable {
-    public let seed: UInt64
-    public let topology: Topology
-    public let violations: [Violation]
+  package struct Finding: Sendable {
+    package let seed: UInt64
+    package let topology: Topology
+    package let violations: [Violation]
 
     /// Whether this is the known stall of the protocol. It is possible if q_ps < 3 f_ps + 1 and a server is faulty,
     /// or if a synchronous run has too few servers to catch up (see `Quorums.warnings`).
-    public var isKnownStall: Bool {
+    package var isKnownStall: Bool {
       // While Delta holds and faulty nodes treat all others alike, no server falls behind.
       if Simulation.holdsDelta(topology) { return false }
       // Signed models can be forwarded, so that servers can always catch up.

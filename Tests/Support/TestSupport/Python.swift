@@ -4,9 +4,9 @@ import Testing
 private let environment = ProcessInfo.processInfo.environment
 
 /// The Python that nodes start.
-public enum Python {
+package enum Python {
   /// A path, or a name to look for in PATH.
-  public static let interpreter =
+  package static let interpreter =
     environment["BYZSGD_PYTHON"] ?? environment["VIRTUAL_ENV"].map { "\($0)/bin/python3" } ?? "python3"
 
   fileprivate static let hasNumPy: Bool = {
@@ -22,7 +22,7 @@ public enum Python {
 
 extension Trait where Self == ConditionTrait {
   /// Skips a test where there is no NumPy, unless BYZSGD_PYTHON names a Python. `scripts/test` does.
-  public static var needsNumPy: Self {
+  package static var needsNumPy: Self {
     .enabled(if: environment["BYZSGD_PYTHON"] != nil || Python.hasNumPy, "it needs NumPy; scripts/test installs that")
   }
 }

@@ -2,5 +2,5 @@ import Foundation
 
 extension String {
   /// The text of a run's summary, with each wrapped sentence on one line again.
-  public var unwrapped: String { replacingOccurrences(of: "\n    ", with: " ") }
+  package var unwrapped: String { replacingOccurrences(of: "\n    ", with: " ") }
 }

@@ -3,22 +3,22 @@ import ByzProtocol
 import ByzText
 
 /// Faults of workers as functions: the vector that a worker sends, computed from honest momentums.
-public enum Attack {
+package enum Attack {
   /// Parameters that say when a worker attacks, from what it estimates momentums, and how it rounds them.
   private static let ofRuns: Set = ["from", "until", "known", "batches", "absent", "rounding"]
 
   /// The attacks for which one vector depends only on the honest momentums of a step.
-  public static let all: [FaultDescription] =
+  package static let all: [FaultDescription] =
     (FaultCatalogue.informed + FaultCatalogue.searching + FaultCatalogue.vectors)
     .filter { $0.needs == .momentums && Specification(name: $0.name).poison == nil }
 
   /// The parameters that `attack` has as a function.
-  public static func parameters(of attack: FaultDescription) -> [Parameter] {
+  package static func parameters(of attack: FaultDescription) -> [Parameter] {
     attack.parameters.filter { !ofRuns.contains($0.name) }
   }
 
   /// A sentence that says why there is no such attack; nil if there is.
-  public static func violation(of specification: Specification) -> String? {
+  package static func violation(of specification: Specification) -> String? {
     guard let attack = all.first(where: { $0.name == specification.name }) else {
       let names = all.map(\.name)
       let possible = "there are: \(names.joined(separator: ", ")); other faults work only in a run"
@@ -36,7 +36,7 @@ public enum Attack {
   ///   - specification: an attack without a ``violation(of:)``.
   ///   - honest: from 1 to n - f vectors.
   ///   - configuration: has n, f, the length of the vectors, the rule that a search attacks, and the seed.
-  public static func vector(
+  package static func vector(
     of specification: Specification, from honest: [Vector], in configuration: ProtocolConfiguration
   ) -> Vector? {
     let workers = configuration.quorums.workers

@@ -4,22 +4,22 @@ import ByzProtocol
 import ByzText
 
 /// A fault that nodes can have.
-public struct FaultDescription: Sendable {
-  public let name: String
-  public let roles: [Role]
-  public let parameters: [Parameter]
+package struct FaultDescription: Sendable {
+  package let name: String
+  package let roles: [Role]
+  package let parameters: [Parameter]
   /// What a node with the fault does: a sentence without subject and full stop, which fits a line beside the name.
-  public let summary: String
+  package let summary: String
   /// Whole sentences that follow the summary.
-  public let details: String?
+  package let details: String?
   /// The vector y that the node sends in place of the true vector x.
-  public let formula: String?
+  package let formula: String?
   /// The paper that first described or used the fault.
-  public let source: String?
+  package let source: String?
   /// Whether nodes with this fault collude. Nodes that only fail, such as slow ones, do not.
-  public let colludes: Bool
+  package let colludes: Bool
   /// Whether workers with this fault compute their vectors from honest momentums.
-  public let usesHonestMomentums: Bool
+  package let usesHonestMomentums: Bool
   /// Whether the fault searches against the run's aggregation rule, unless its parameter `search` is 0.
   var searches = false
   var needs = Need.momentums
@@ -134,18 +134,18 @@ struct FaultSetting: Sendable {
 }
 
 /// All faults.
-public enum FaultCatalogue {
+package enum FaultCatalogue {
   /// Faults of colluding nodes first, then those of nodes that only fail.
-  public static let all: [FaultDescription] = groups.flatMap(\.faults)
+  package static let all: [FaultDescription] = groups.flatMap(\.faults)
 
   /// The fault called `name`.
-  public static func named(_ name: String) -> FaultDescription? {
+  package static func named(_ name: String) -> FaultDescription? {
     let known = CustomFunction(Specification(name: name)) == nil ? name : CustomFunction.prefix
     return all.first { $0.name == known }
   }
 
   /// A sentence that says why `node` cannot have `fault`; nil if it can.
-  public static func violation(of fault: FaultSpecification, on node: NodeID) -> String? {
+  package static func violation(of fault: FaultSpecification, on node: NodeID) -> String? {
     let possible = "byzsgd faults lists the faults"
     for part in fault.parts {
       guard let description = named(part.name) else {
@@ -169,7 +169,7 @@ public enum FaultCatalogue {
   }
 
   /// A sentence that says why `fault` cannot attack a model with these trained `tensors`; nil if it can.
-  public static func violation(of fault: FaultSpecification, on tensors: [ParameterShape]) -> String? {
+  package static func violation(of fault: FaultSpecification, on tensors: [ParameterShape]) -> String? {
     guard let part = fault.parts.first(where: { named($0.name)?.needs == .hiddenLayer }),
       HiddenLayer.all(in: tensors).isEmpty
     else { return nil }
@@ -184,7 +184,7 @@ public enum FaultCatalogue {
   ///   - configuration: that of `machine`.
   ///   - seed: the run's seed, from which the fault's randomness follows.
   ///   - faultPlan: the faults of the run.
-  public static func machine(
+  package static func machine(
     _ machine: some Machine, playing specification: FaultSpecification, in configuration: ProtocolConfiguration,
     seed: UInt64, faultPlan: FaultPlan = FaultPlan()
   ) -> any Machine {

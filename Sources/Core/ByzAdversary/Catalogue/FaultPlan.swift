@@ -5,9 +5,9 @@ import ByzProtocol
 /// The faults of a run, and how accomplices learn what honest nodes send.
 ///
 /// Accomplices are the faulty nodes that collude. Nodes that only fail, such as slow ones, are not among them.
-public struct FaultPlan: Sendable {
+package struct FaultPlan: Sendable {
   /// How accomplices learn honest workers' momentums before they send their own.
-  public enum Channel: Sendable {
+  package enum Channel: Sendable {
     /// Accomplices estimate honest momentums.
     case none
     /// Faulty servers forward the momentums that they receive to their accomplices.
@@ -17,17 +17,17 @@ public struct FaultPlan: Sendable {
   }
 
   /// The faulty nodes and their faults.
-  public let faults: [NodeID: FaultSpecification]
+  package let faults: [NodeID: FaultSpecification]
   /// How accomplices learn honest momentums.
-  public let channel: Channel
+  package let channel: Channel
   /// Calls users' attack functions in Python. Without it, their attacks send the mean of honest momentums.
   let call: CustomFunction.Call?
   /// The links that the attackers delay in a simulated run.
-  public var slowLinks: [Schedule.SlowLinks] = []
+  package var slowLinks: [Schedule.SlowLinks] = []
   let forgeries = ForgeryCache()
 
   /// The plan of a run. By default all nodes are honest.
-  public init(
+  package init(
     _ faults: [NodeID: FaultSpecification] = [:], channel: Channel = .none, calling call: CustomFunction.Call? = nil
   ) {
     self.call = call
@@ -36,17 +36,17 @@ public struct FaultPlan: Sendable {
   }
 
   /// Whether `node` colludes with other faulty nodes.
-  public func isAccomplice(_ node: NodeID) -> Bool {
+  package func isAccomplice(_ node: NodeID) -> Bool {
     descriptions(of: node).contains { $0.colludes }
   }
 
   /// Whether `node` is a worker whose fault uses honest momentums.
-  public func usesHonestMomentums(_ node: NodeID) -> Bool {
+  package func usesHonestMomentums(_ node: NodeID) -> Bool {
     node.role == .worker && descriptions(of: node).contains { $0.usesHonestMomentums }
   }
 
   /// The servers that forward honest momentums to accomplices, in order; none if no fault uses them.
-  public var leakingServers: [NodeID] {
+  package var leakingServers: [NodeID] {
     guard faults.keys.contains(where: usesHonestMomentums) else { return [] }
     return faults.keys.filter { $0.role == .server && isAccomplice($0) }.sorted()
   }

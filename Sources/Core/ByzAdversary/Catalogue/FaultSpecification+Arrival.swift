@@ -1,7 +1,7 @@
 extension FaultSpecification {
   /// Whether a worker with this fault attacks only by the content of valid momentums. Such an attack has no effect in
   /// the steps in which they are late.
-  public var needsArrival: Bool {
+  package var needsArrival: Bool {
     typealias Catalogue = FaultCatalogue
     let ofMessages = Catalogue.equivocations + Catalogue.silences + Catalogue.links + Catalogue.stops
     return !has(.sendsInvalidVectors) && !ofMessages.contains { contains($0.name) }
@@ -9,7 +9,7 @@ extension FaultSpecification {
 
   /// Whether other nodes may have accepted wrong vectors from a node with this fault until `step`. Other faults only
   /// lose or delay vectors, or lie about something else.
-  public func forgesVectors(by step: Int) -> Bool {
+  package func forgesVectors(by step: Int) -> Bool {
     let ofDelivery = (FaultCatalogue.silences + FaultCatalogue.links + FaultCatalogue.stops).map(\.name)
     let begun = parts.filter { $0.parameters["from", default: 0] <= Double(step) }
     return begun.contains { part in
@@ -22,7 +22,7 @@ extension FaultSpecification {
 
   /// The share of the first `steps` steps in which a node with this fault forges vectors. Of several parts, the longest
   /// counts.
-  public func forgedShare(of steps: Int) -> Double {
+  package func forgedShare(of steps: Int) -> Double {
     let lengths = parts.filter { FaultSpecification([$0]).forgesVectors(by: steps) }.map { part in
       min(part.parameters["until"] ?? .infinity, Double(steps)) - part.parameters["from", default: 0]
     }
@@ -30,5 +30,5 @@ extension FaultSpecification {
   }
 
   /// The share of the honest servers to which such a worker sends its momentums at least.
-  public var addressedShare: Double { has(.splitsServers) ? 0.5 : 1 }
+  package var addressedShare: Double { has(.splitsServers) ? 0.5 : 1 }
 }

@@ -2,29 +2,29 @@ import ByzText
 
 /// The fault of a node as a topology or `--fault` gives it: `reversed:scale=10`, or several joined by plus signs,
 /// `reversed:until=100 + sign-flip:from=100`. The first one rewrites a message first.
-public struct FaultSpecification: Hashable, Sendable {
-  public let parts: [Specification]
+package struct FaultSpecification: Hashable, Sendable {
+  package let parts: [Specification]
 
   /// One or more faults of the same node.
-  public init(_ parts: [Specification]) {
+  package init(_ parts: [Specification]) {
     precondition(!parts.isEmpty, "a fault has at least one part")
     self.parts = parts
   }
 
   /// One fault.
-  public init(name: String, parameters: [String: Double] = [:]) {
+  package init(name: String, parameters: [String: Double] = [:]) {
     self.init([Specification(name: name, parameters: parameters)])
   }
 
   /// Whether one of the faults has this name.
-  public func contains(_ name: String) -> Bool { parts.contains { $0.name == name } }
+  package func contains(_ name: String) -> Bool { parts.contains { $0.name == name } }
 
   func has(_ trait: FaultDescription.Trait) -> Bool {
     parts.contains { FaultCatalogue.named($0.name)?.traits.contains(trait) == true }
   }
 
   /// Whether the node calls the run's aggregation rule, which may be a user's code.
-  public var callsRule: Bool { parts.contains(where: \.searches) }
+  package var callsRule: Bool { parts.contains(where: \.searches) }
 }
 
 extension Specification {
@@ -33,5 +33,5 @@ extension Specification {
 }
 
 extension FaultSpecification: CustomStringConvertible {
-  public var description: String { parts.map(\.description).joined(separator: " + ") }
+  package var description: String { parts.map(\.description).joined(separator: " + ") }
 }

@@ -14,7 +14,7 @@ extension Parameter {
 
 extension Specification {
   /// How a worker with this fault changes its examples; nil if it does not.
-  public var poison: Poison? {
+  package var poison: Poison? {
     func number(_ parameter: Parameter) -> Double { parameters[parameter.name] ?? parameter.defaultValue ?? 0 }
     func value(_ parameter: Parameter) -> Int { Int(exactly: number(parameter)) ?? 0 }
     let label = parameters[Parameter.attackedLabel.name].map { _ in value(.attackedLabel) }
@@ -31,12 +31,12 @@ extension Specification {
 
 extension FaultSpecification {
   /// How the node changes its examples; nil if it does not. Of several poisons, a targeted one is preferred.
-  public var poison: Poison? {
+  package var poison: Poison? {
     let poisons = parts.compactMap(\.poison)
     return poisons.first(where: \.isTargeted) ?? poisons.first
   }
 
   /// Whether the worker knows the distribution of the honest data. It then draws from all examples of a common data
   /// set, and not only from its share.
-  public var usesAllExamples: Bool { has(.usesAllExamples) }
+  package var usesAllExamples: Bool { has(.usesAllExamples) }
 }

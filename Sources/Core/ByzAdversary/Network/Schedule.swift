@@ -5,71 +5,71 @@ import ByzProtocol
 ///
 /// Every message between two running nodes arrives, or both nodes see their link reconnect and the message is
 /// requested again. Links that lose messages without notice are outside the model.
-public struct Schedule: Hashable, Sendable {
+package struct Schedule: Hashable, Sendable {
   /// How long a message takes, drawn uniformly for each message. Messages can overtake each other.
-  public var delay: ClosedRange<Double>
+  package var delay: ClosedRange<Double>
   /// The bandwidth of a node's link in each direction, in megabits per second. If nil, vectors take no time. Vectors
   /// of faulty nodes never take time.
-  public var bandwidth: Double?
+  package var bandwidth: Double?
   /// How long a worker computes a gradient of a full batch. Smaller batches take less time in proportion.
-  public var gradient: Double
+  package var gradient: Double
   /// The workers that have their own time for a gradient.
-  public var workerGradients: [NodeID: Double] = [:]
+  package var workerGradients: [NodeID: Double] = [:]
   /// Messages with an additional delay.
-  public var late: Late?
+  package var late: Late?
   /// Transmissions that are lost and repeated.
-  public var loss: Loss?
+  package var loss: Loss?
   /// The additional delay of every message to and from a slow node.
-  public var slow: [NodeID: Double]
+  package var slow: [NodeID: Double]
   /// The links on which messages have an additional delay.
-  public var slowLinks: [SlowLinks] = []
+  package var slowLinks: [SlowLinks] = []
   /// Network partitions.
-  public var cuts: [Cut]
+  package var cuts: [Cut]
   /// Nodes that crash and restart.
-  public var restarts: [Restart]
+  package var restarts: [Restart]
   /// Times at which all nodes stop.
-  public var outages: [Outage]
+  package var outages: [Outage]
   /// The steps at which workers leave. If any is given, all workers behave as if they had training loops of their own.
-  public var leaves: [NodeID: Int]
+  package var leaves: [NodeID: Int]
   /// An adversary that controls message delays and faulty nodes.
-  public var adversary: NetworkAdversary?
+  package var adversary: NetworkAdversary?
 
   /// A share of the messages has an additional delay, drawn uniformly up to `upTo`.
-  public struct Late: Hashable, Sendable {
-    public let share: Double
-    public let upTo: Double
+  package struct Late: Hashable, Sendable {
+    package let share: Double
+    package let upTo: Double
 
-    public init(share: Double, upTo: Double) {
+    package init(share: Double, upTo: Double) {
       self.share = share
       self.upTo = upTo
     }
   }
 
   /// A share of the transmissions is lost. A lost message is resent every `again` milliseconds until it arrives.
-  public struct Loss: Hashable, Sendable {
-    public let share: Double
-    public let again: Double
+  package struct Loss: Hashable, Sendable {
+    package let share: Double
+    package let again: Double
 
-    public init(share: Double, again: Double) {
+    package init(share: Double, again: Double) {
       self.share = share
       self.again = again
     }
   }
 
   /// Every message from one of `senders` to one of `receivers` takes `delay` longer. Replies are not delayed.
-  public struct SlowLinks: Hashable, Sendable {
-    public let senders: Set<NodeID>
-    public let receivers: Set<NodeID>
-    public let delay: Double
+  package struct SlowLinks: Hashable, Sendable {
+    package let senders: Set<NodeID>
+    package let receivers: Set<NodeID>
+    package let delay: Double
 
-    public init(from senders: some Sequence<NodeID>, to receivers: some Sequence<NodeID>, delay: Double) {
+    package init(from senders: some Sequence<NodeID>, to receivers: some Sequence<NodeID>, delay: Double) {
       self.senders = Set(senders)
       self.receivers = Set(receivers)
       self.delay = delay
     }
 
     /// Whether none of the senders has a link to a receiver. Workers have none among themselves.
-    public var isEmpty: Bool {
+    package var isEmpty: Bool {
       !senders.contains { sender in
         receivers.contains { $0 != sender && ($0.role == .server || sender.role == .server) }
       }
@@ -77,16 +77,16 @@ public struct Schedule: Hashable, Sendable {
   }
 
   /// Separates `nodes` from all others for a while.
-  public struct Cut: Hashable, Sendable {
-    public var nodes: Set<NodeID>
-    public let from: Double
-    public let to: Double
-    public let direction: Direction
+  package struct Cut: Hashable, Sendable {
+    package var nodes: Set<NodeID>
+    package let from: Double
+    package let to: Double
+    package let direction: Direction
     /// Whether messages are lost and both sides see the link reconnect. Otherwise messages arrive after the cut.
-    public let isLossy: Bool
+    package let isLossy: Bool
 
     /// The direction in which messages are blocked.
-    public enum Direction: String, CaseIterable, Sendable {
+    package enum Direction: String, CaseIterable, Sendable {
       case both
       /// Messages to `nodes`.
       case incoming
@@ -94,7 +94,7 @@ public struct Schedule: Hashable, Sendable {
       case outgoing
     }
 
-    public init(_ nodes: Set<NodeID>, from: Double, to: Double, direction: Direction = .both, isLossy: Bool = false) {
+    package init(_ nodes: Set<NodeID>, from: Double, to: Double, direction: Direction = .both, isLossy: Bool = false) {
       self.nodes = nodes
       self.from = from
       self.to = to
@@ -107,14 +107,14 @@ public struct Schedule: Hashable, Sendable {
   ///
   /// A node that loses its disk counts as faulty until it has caught up, and so does any with n_ps <= 3 f_ps. Its crash
   /// is postponed while there would be more faulty nodes than declared, and does not happen after its last step.
-  public struct Restart: Hashable, Sendable {
-    public let node: NodeID
-    public let at: Double
-    public let after: Double
+  package struct Restart: Hashable, Sendable {
+    package let node: NodeID
+    package let at: Double
+    package let after: Double
     /// Whether the node still has its checkpoints.
-    public let hasDisk: Bool
+    package let hasDisk: Bool
 
-    public init(_ node: NodeID, at: Double, after: Double, hasDisk: Bool = false) {
+    package init(_ node: NodeID, at: Double, after: Double, hasDisk: Bool = false) {
       self.node = node
       self.at = at
       self.after = after
@@ -124,14 +124,14 @@ public struct Schedule: Hashable, Sendable {
 
   /// All nodes stop, and restart with their checkpoints after `after` to 2 `after` milliseconds. If the stop is not
   /// orderly, some cannot save their latest state, and some lose their newest checkpoint.
-  public struct Outage: Hashable, Sendable {
-    public let at: Double
-    public let after: Double
-    public let isOrderly: Bool
+  package struct Outage: Hashable, Sendable {
+    package let at: Double
+    package let after: Double
+    package let isOrderly: Bool
     /// The nodes that restart as new members, without checkpoints.
-    public var joining: Set<NodeID>
+    package var joining: Set<NodeID>
 
-    public init(at: Double, after: Double, isOrderly: Bool = false, joining: Set<NodeID> = []) {
+    package init(at: Double, after: Double, isOrderly: Bool = false, joining: Set<NodeID> = []) {
       self.at = at
       self.after = after
       self.isOrderly = isOrderly
@@ -140,15 +140,15 @@ public struct Schedule: Hashable, Sendable {
   }
 
   /// An adversary that knows the state of every node.
-  public struct NetworkAdversary: Hashable, Sendable {
+  package struct NetworkAdversary: Hashable, Sendable {
     /// The nodes whose incoming and outgoing messages it delays.
-    public let delays: DelayedNodes
+    package let delays: DelayedNodes
     /// The longest delay of a message.
-    public let hold: Double
+    package let hold: Double
     /// When all faulty nodes stop sending for good; nil for never.
-    public var silence: Silence?
+    package var silence: Silence?
 
-    public enum DelayedNodes: String, CaseIterable, Sendable {
+    package enum DelayedNodes: String, CaseIterable, Sendable {
       case none
       /// Honest nodes that are behind another honest node of their role.
       case behind
@@ -157,21 +157,21 @@ public struct Schedule: Hashable, Sendable {
     }
 
     /// Moments at which honest nodes may depend on the faulty ones.
-    public enum Silence: Hashable, Sendable {
+    package enum Silence: Hashable, Sendable {
       /// When the first honest server is this many steps ahead of the last.
       case gap(Int)
       /// When honest servers have caught up this many times.
       case catchUps(Int)
     }
 
-    public init(delays: DelayedNodes, hold: Double, silence: Silence? = nil) {
+    package init(delays: DelayedNodes, hold: Double, silence: Silence? = nil) {
       self.delays = delays
       self.hold = hold
       self.silence = silence
     }
   }
 
-  public init(
+  package init(
     delay: ClosedRange<Double> = 0.1...1, bandwidth: Double? = nil, gradient: Double = 1, late: Late? = nil,
     loss: Loss? = nil,
     slow: [NodeID: Double] = [:], cuts: [Cut] = [], restarts: [Restart] = [], outages: [Outage] = [],

@@ -16,7 +16,7 @@ extension DistanceMatrix {
   ///   others in the cache. Needs 1 kB of scratch memory for each vector and thread, and 8 n^2 bytes for every 16,384
   ///   coordinates.
   /// - Example: (0, 0), (3, 4) and (0, 1) give D[0, 1] = 25, D[0, 2] = 1 and D[1, 2] = 18.
-  public init(squaredBetween inputs: [Vector], threads: Int = 1) {
+  package init(squaredBetween inputs: [Vector], threads: Int = 1) {
     // Colluding attackers often send the same vector, which is compared once.
     var distinct: [Vector] = []
     let indices = inputs.map { input in

@@ -4,14 +4,14 @@
 ///
 /// - Shape: n rows of n numbers; symmetric, with zeros on the diagonal. Row i belongs to input i.
 /// - Memory: 8 n^2 bytes.
-public struct DistanceMatrix: Sendable {
+package struct DistanceMatrix: Sendable {
   /// The number of points, n.
-  public let count: Int
+  package let count: Int
   /// In row-major order.
   let values: [Double]
 
   /// The squared distance between two points, in any order.
-  public subscript(first: Int, second: Int) -> Double { values[first * count + second] }
+  package subscript(first: Int, second: Int) -> Double { values[first * count + second] }
 
   /// The distinct squared distances between different points, ascending.
   var distinct: [Double] { Set((0..<count).flatMap { values[$0 * count..<$0 * count + $0] }).sorted() }
@@ -24,7 +24,7 @@ public struct DistanceMatrix: Sendable {
 
 extension DistanceMatrix {
   /// The matrix of `count` >= 1 points, with `distance(i, j)` for i < j.
-  public init(count: Int, distance: (Int, Int) -> Double = { _, _ in 0 }) {
+  package init(count: Int, distance: (Int, Int) -> Double = { _, _ in 0 }) {
     self.init(count: count, values: SymmetricMatrix(count: count) { $0 == $1 ? 0 : distance($0, $1) }.values)
   }
 }

@@ -33,7 +33,7 @@ public struct Guarantee: Hashable, Sendable {
   ///
   /// The ratio is that of El-Mhamdi, Guerraoui and Rouault, "Distributed Momentum for Byzantine-resilient Stochastic
   /// Gradient Descent", ICLR 2021, section 2.2. Documentation/concepts/guarantees.md has the proof and an example.
-  public func varianceToNorm(of honest: Int, arriving: Int) -> Double? {
+  package func varianceToNorm(of honest: Int, arriving: Int) -> Double? {
     kappa.map { 1 / (($0 + 1) * Double(honest) / Double(arriving) - 1).squareRoot() }
   }
 }

@@ -4,22 +4,22 @@ import ByzNumerics
 /// squared distance from the mean. Vectors are added one at a time and not stored.
 ///
 /// ``Guarantee/varianceToNorm(of:arriving:)`` is the bound for honest workers' momentums.
-public struct VarianceToNorm: Sendable {
+package struct VarianceToNorm: Sendable {
   private var count = 0
   private var sum: Vector?
   private var squares = 0.0
 
-  public init() {}
+  package init() {}
 
   /// - Parameter vector: as long as the previous ones.
-  public mutating func add(_ vector: Vector) {
+  package mutating func add(_ vector: Vector) {
     sum = sum?.adding(1, times: vector) ?? vector
     squares += vector.norm * vector.norm
     count += 1
   }
 
   /// Nil if there are no vectors, or their mean is zero.
-  public var value: Double? {
+  package var value: Double? {
     // For n vectors with the mean m, the variance is the mean of their squared norms minus |m|^2.
     guard let norm = sum?.norm, norm > 0, norm.isFinite else { return nil }
     return max(0, Double(count) * squares / (norm * norm) - 1).squareRoot()
@@ -32,7 +32,7 @@ public struct VarianceToNorm: Sendable {
   ///   - inputs: vectors of one length.
   ///   - f: how many of them can be Byzantine, fewer than there are.
   ///   - aggregate: the aggregate of `inputs`.
-  public static func estimate(of inputs: [Vector], tolerating f: Int, around aggregate: Vector) -> Double? {
+  package static func estimate(of inputs: [Vector], tolerating f: Int, around aggregate: Vector) -> Double? {
     let distances = inputs.map { $0.distance(to: aggregate) }
     let byDistance = inputs.indices.sorted { distances[$0] < distances[$1] }
     var estimate = Self()

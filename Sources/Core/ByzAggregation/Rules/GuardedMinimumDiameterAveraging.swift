@@ -46,7 +46,7 @@ import CKernels
 ///   similar.
 public struct GuardedMinimumDiameterAveraging: AggregationRule {
   /// The rule's name in a topology.
-  public static let name = "guarded-mda"
+  package static let name = "guarded-mda"
   public static let defaultWeight = 0.1
   public static let defaultDecay = 0.999
 
@@ -206,11 +206,11 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
 
 extension GuardedMinimumDiameterAveraging {
   /// The lasting deviations. Checkpoints omit them, since they take as much space as a model for each worker.
-  public struct State: RuleState {
+  package struct State: RuleState {
     /// The e_i by sender. All are finite.
-    public private(set) var deviations: [Int: Vector] = [:]
+    package private(set) var deviations: [Int: Vector] = [:]
     /// The v_i of the last aggregation.
-    public private(set) var senderWeights: [Double] = []
+    package private(set) var senderWeights: [Double] = []
     /// The number of aggregations since the last gather.
     private var aggregationCount = 0
     /// The sum of each sender's u_i in these. Each of these senders has a deviation.
@@ -219,22 +219,22 @@ extension GuardedMinimumDiameterAveraging {
     /// The share of a gather's move that a server undoes. Below 1, so that honest servers agree again in the end.
     private static let undoneShare = 0.97
 
-    public init() {}
+    package init() {}
 
     /// The state with these deviations of the senders 0, 1, ... Nil stands for zeros.
-    public init(deviations: [Vector?]) {
+    package init(deviations: [Vector?]) {
       for (sender, deviation) in deviations.enumerated() { self.deviations[sender] = deviation }
     }
 
-    public var vectors: [Vector] { deviations.sorted { $0.key < $1.key }.map(\.value) }
+    package var vectors: [Vector] { deviations.sorted { $0.key < $1.key }.map(\.value) }
 
-    public var identity: [UInt64]? {
+    package var identity: [UInt64]? {
       deviations.sorted { $0.key < $1.key }.reduce(into: [UInt64(aggregationCount)]) { numbers, entry in
         numbers += [UInt64(entry.key), entry.value.identity, weightSums[entry.key, default: 0].bitPattern]
       }
     }
 
-    public mutating func noteGather(_ move: GatherMove?) {
+    package mutating func noteGather(_ move: GatherMove?) {
       defer {
         aggregationCount = 0
         weightSums = [:]

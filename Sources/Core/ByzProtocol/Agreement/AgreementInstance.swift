@@ -1,7 +1,7 @@
 import ByzNumerics
 
 /// A timer of one agreement. `Documentation/concepts/protocol.md` has the table of all waits.
-public enum AgreementTimer: Hashable, Sendable {
+package enum AgreementTimer: Hashable, Sendable {
   /// The deadline of a round. Round 0 is that of the votes.
   case round(Int)
   /// In a gather, the time for the other servers to announce the same models.

@@ -1,12 +1,12 @@
 import ByzText
 
 /// Identifies one agreement. Servers hold one on the momentums of each step, and one on the models of each gather.
-public struct InstanceID: Hashable, Comparable, Sendable {
+package struct InstanceID: Hashable, Comparable, Sendable {
   /// `momentum` or `gatherModel`.
-  public let kind: VectorKind
-  public let step: Int
+  package let kind: VectorKind
+  package let step: Int
 
-  public init(_ kind: VectorKind, step: Int) {
+  package init(_ kind: VectorKind, step: Int) {
     precondition(kind == .momentum || kind == .gatherModel, "servers do not agree on vectors of kind \(kind)")
     self.kind = kind
     self.step = step
@@ -22,13 +22,13 @@ public struct InstanceID: Hashable, Comparable, Sendable {
   }
 
   /// Whether a server needs the decision of `left` first.
-  public static func < (left: Self, right: Self) -> Bool {
+  package static func < (left: Self, right: Self) -> Bool {
     (left.step, left.kind.rawValue) < (right.step, right.kind.rawValue)
   }
 }
 
 /// What a server knows of one sender's vector.
-public enum SlotEntry: Hashable, Sendable {
+package enum SlotEntry: Hashable, Sendable {
   case empty
   case hash(Statement.Hash)
   /// The sender is proven to have equivocated, and no vector of it had arrived.
@@ -41,45 +41,45 @@ public enum SlotEntry: Hashable, Sendable {
 ///
 /// It has an entry for each *slot*. The slots of a step are the positions of the workers, and those of a gather the
 /// positions of the servers. Where servers compare their rules' memories, a further slot for each server follows.
-public typealias HashVector = [SlotEntry]
+package typealias HashVector = [SlotEntry]
 
 /// The message that servers exchange in an agreement: an announcement, a vote, relays, a decision and requests.
 ///
 /// It repeats all that its sender has said in the instance so far. So a newer message can replace an older one that was
 /// not sent yet, and their order does not matter.
-public struct AgreementMessage: Hashable, Sendable {
+package struct AgreementMessage: Hashable, Sendable {
   /// The sender lacks the decided vector of `slot`, and wants it from the server at the position `holder`.
-  public struct Request: Hashable, Sendable {
-    public let slot: Int
-    public let holder: Int
+  package struct Request: Hashable, Sendable {
+    package let slot: Int
+    package let holder: Int
 
-    public init(slot: Int, holder: Int) {
+    package init(slot: Int, holder: Int) {
       self.slot = slot
       self.holder = holder
     }
   }
 
-  public var instance: InstanceID
+  package var instance: InstanceID
   /// The vectors that the sender holds; nil during its grace period.
-  public var announced: HashVector?
+  package var announced: HashVector?
   /// The sender's vote, and then a table of relays for each further round.
   ///
   /// `rounds[0]` has one element. `rounds[r][p * n + k]` is what server k has told the sender in `rounds[r - 1][p]`, or
   /// nil if that did not arrive in time.
-  public var rounds: [[HashVector?]] = []
-  public var decision: HashVector?
+  package var rounds: [[HashVector?]] = []
+  package var decision: HashVector?
   /// The models that the sender first meant to use in a gather, where that needs `GatherWitnesses`.
-  public var report: HashVector?
+  package var report: HashVector?
   /// The hash of the sender's rule memory, where servers compare them.
-  public var memory: Statement.Hash?
-  public var requests: [Request] = []
+  package var memory: Statement.Hash?
+  package var requests: [Request] = []
   /// Whether the sender may have missed the receiver's message, and wants it again.
-  public var isWaiting = false
+  package var isWaiting = false
 
   /// A message that says nothing yet.
-  public init(_ instance: InstanceID) { self.instance = instance }
+  package init(_ instance: InstanceID) { self.instance = instance }
 
-  public var vote: HashVector? { rounds.first?.first ?? nil }
+  package var vote: HashVector? { rounds.first?.first ?? nil }
 
   /// Whether all parts have the sizes that `parameters` prescribes.
   func fits(_ parameters: AgreementParameters) -> Bool {
@@ -94,7 +94,7 @@ public struct AgreementMessage: Hashable, Sendable {
 
 extension AgreementMessage: CustomStringConvertible {
   /// Such as `message momentum 3: votes 1f 09 - x, relays`. A hash shows its first byte, and `x` is a conviction.
-  public var description: String {
+  package var description: String {
     func text(of hashes: HashVector) -> String {
       hashes.map { entry in
         if case .hash(let hash) = entry { [hash.bytes[0]].hexadecimal } else if entry == .empty { "-" } else { "x" }
@@ -126,7 +126,7 @@ extension AgreementMessage: CustomStringConvertible {
 /// A hash vector is the byte 0 if it is absent, or else 1 and its entries. An entry is 0 if it is empty, 1 and 32 bytes
 /// for a hash, or 2 for a conviction.
 extension AgreementMessage {
-  public var bytes: [UInt8] {
+  package var bytes: [UInt8] {
     var bytes: [UInt8] = [isWaiting ? 1 : 0, UInt8(clamping: rounds.count)]
     func append(_ entry: SlotEntry) {
       switch entry {
@@ -156,7 +156,7 @@ extension AgreementMessage {
   }
 
   /// Reads a message; nil if no server can send these bytes in `instance`.
-  public init?(_ bytes: UnsafeRawBufferPointer, of instance: InstanceID, in configuration: ProtocolConfiguration) {
+  package init?(_ bytes: UnsafeRawBufferPointer, of instance: InstanceID, in configuration: ProtocolConfiguration) {
     guard let parameters = configuration.agreementParameters(of: instance) else { return nil }
     var reader = Reader(rest: bytes[...], slots: parameters.slots)
     self.init(instance)

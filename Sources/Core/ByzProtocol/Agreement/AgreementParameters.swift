@@ -54,7 +54,7 @@ struct AgreementParameters {
 extension ProtocolConfiguration {
   /// The Delta of an agreement: `delta_ms`, but at least the time in which a busy server passes over the momentums of
   /// a step, since it handles no message meanwhile.
-  public var agreementDeltaMilliseconds: Int {
+  package var agreementDeltaMilliseconds: Int {
     max(settings.deltaMilliseconds, milliseconds(ofVectors: quorums.workers.count, atBytesPerSecond: 50e6))
   }
 
@@ -63,13 +63,13 @@ extension ProtocolConfiguration {
   package var agreementReach: Int { settings.retainedSteps + InstanceID.extraSteps(dimension: dimension) }
 
   /// The waits that attackers can add to a step or a gather while Delta holds; 0 without agreement.
-  public var maxAgreementDelayMilliseconds: Int { waits.dispute + waits.decision }
+  package var maxAgreementDelayMilliseconds: Int { waits.dispute + waits.decision }
 
   /// The longest time until a server gives an agreement up; 0 without agreement.
   package var agreementTimeoutMilliseconds: Int { waits.decision + waits.fetch + waits.witnesses }
 
   /// The length of the longest valid message; 0 without agreement.
-  public var maxAgreementMessageBytes: Int {
+  package var maxAgreementMessageBytes: Int {
     guard agreesOnInputs else { return 0 }
     return max(parameters(of: quorums.workers).maxBytes, gatherParameters(comparingMemory: true).maxBytes)
   }

@@ -1,7 +1,7 @@
 import ByzNumerics
 
 /// What a node reports about its inputs. Apart from `few` and `waited`, these occur only where servers agree on them.
-public enum InputReport: Hashable, Sendable {
+package enum InputReport: Hashable, Sendable {
   /// The rule had fewer than 3 f_w + 1 momentums, so attackers may have sent a third of them or more. Each convicted
   /// worker lowers f_w by one.
   case few

@@ -2,19 +2,19 @@ import ByzSchema
 import ByzText
 
 /// The metric by which one evaluated model is better than another.
-public struct BestMetric: Hashable, Sendable, CustomStringConvertible {
+package struct BestMetric: Hashable, Sendable, CustomStringConvertible {
   /// `loss`, `accuracy`, or the name of another metric of evaluations.
-  public let name: String
+  package let name: String
   /// Whether higher values are better.
-  public let isMaximized: Bool
+  package let isMaximized: Bool
 
   /// The lowest loss.
-  public static let loss = BestMetric(name: "loss", isMaximized: false)
+  package static let loss = BestMetric(name: "loss", isMaximized: false)
   /// The highest accuracy.
-  public static let accuracy = BestMetric(name: "accuracy", isMaximized: true)
+  package static let accuracy = BestMetric(name: "accuracy", isMaximized: true)
 
   /// As a topology has it, such as `loss` or `max:f1`.
-  public var description: String {
+  package var description: String {
     self == .loss || self == .accuracy ? name : "\(isMaximized ? "max" : "min"):\(name)"
   }
 }

@@ -1,5 +1,5 @@
 /// The role of a node in a run.
-public enum Role: String, CaseIterable, Sendable {
+package enum Role: String, CaseIterable, Sendable {
   /// Keeps a replica of the model and updates it with aggregated momentums.
   case server
   /// Computes gradients on its share of the data.
@@ -11,17 +11,17 @@ public enum Role: String, CaseIterable, Sendable {
 ///
 /// Servers sort before workers, and lower indices first. Vectors are summed in this order, so that equal inputs give
 /// equal bits on every node.
-public struct NodeID: Hashable, Sendable {
-  public let role: Role
-  public let index: Int
+package struct NodeID: Hashable, Sendable {
+  package let role: Role
+  package let index: Int
 
-  public init(_ role: Role, _ index: Int) {
+  package init(_ role: Role, _ index: Int) {
     self.role = role
     self.index = index
   }
 
   /// Parses a name such as `server-2`; nil for anything else, including `server-02` and `server-+2`.
-  public init?(_ name: some StringProtocol) {
+  package init?(_ name: some StringProtocol) {
     // By bytes, because the metrics of a long run have millions of names.
     let bytes = String(name).utf8
     guard let hyphen = bytes.firstIndex(of: UInt8(ascii: "-")),
@@ -32,28 +32,28 @@ public struct NodeID: Hashable, Sendable {
     self.init(role, index)
   }
 
-  public static func server(_ index: Int) -> NodeID { NodeID(.server, index) }
-  public static func worker(_ index: Int) -> NodeID { NodeID(.worker, index) }
+  package static func server(_ index: Int) -> NodeID { NodeID(.server, index) }
+  package static func worker(_ index: Int) -> NodeID { NodeID(.worker, index) }
 }
 
 extension NodeID {
   // Machines look up nodes for every message, and one number is faster to hash than two.
-  public func hash(into hasher: inout Hasher) { hasher.combine(role == .server ? index : ~index) }
+  package func hash(into hasher: inout Hasher) { hasher.combine(role == .server ? index : ~index) }
 }
 
 extension NodeID: Comparable {
-  public static func < (left: NodeID, right: NodeID) -> Bool {
+  package static func < (left: NodeID, right: NodeID) -> Bool {
     left.role == right.role ? left.index < right.index : left.role == .server
   }
 }
 
 extension NodeID: CustomStringConvertible {
-  public var description: String { "\(role.rawValue)-\(index)" }
+  package var description: String { "\(role.rawValue)-\(index)" }
 }
 
 /// Encoded as its name.
 extension NodeID: Codable {
-  public init(from decoder: any Decoder) throws {
+  package init(from decoder: any Decoder) throws {
     let name = try decoder.singleValueContainer().decode(String.self)
     guard let node = NodeID(name) else {
       throw DecodingError.dataCorrupted(
@@ -62,7 +62,7 @@ extension NodeID: Codable {
     self = node
   }
 
-  public func encode(to encoder: any Encoder) throws {
+  package func encode(to encoder: any Encoder) throws {
     var container = encoder.singleValueContainer()
     try container.encode(description)
   }

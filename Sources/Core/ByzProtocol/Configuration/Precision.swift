@@ -2,7 +2,7 @@ import ByzNumerics
 import ByzSchema
 
 /// The format of momentums and of increments, the changes of a server's model in one step. Models are never rounded.
-public enum Precision: String, CaseIterable, Sendable {
+package enum Precision: String, CaseIterable, Sendable {
   case float32, int8, int4
 
   /// The bits of an element, without the scale of its block.
@@ -20,7 +20,7 @@ public enum Precision: String, CaseIterable, Sendable {
 
 extension ProtocolConfiguration {
   /// Whether momentums are quantized, and models travel as increments.
-  public var isQuantized: Bool { training.precision != .float32 }
+  package var isQuantized: Bool { training.precision != .float32 }
 
   /// The format of the increment of `step`; nil for floats. Statistics stay floats, since rounding
   /// would undo the small changes of running means and counters.
@@ -44,7 +44,7 @@ extension ProtocolConfiguration {
   package func weight(in momentum: Vector) -> Float { isWeighted ? momentum.suffix(1)[0] : 1 }
 
   /// The size of a momentum, in bytes.
-  public var momentumBytes: Int { incrementBytes + (isWeighted ? 4 : 0) }
+  package var momentumBytes: Int { incrementBytes + (isWeighted ? 4 : 0) }
 
   /// The size of an increment, or in a run without them that of a model.
   package var incrementBytes: Int { quantization(at: 0)?.byteCount(elements: dimension) ?? 4 * dimension }

@@ -4,17 +4,17 @@ import ByzSchema
 ///
 /// A worker draws each example with a fixed probability, clips its gradient, and adds Gaussian noise to the sum (Abadi
 /// et al., "Deep Learning with Differential Privacy", CCS 2016). The Python package does this, and the accounting.
-public struct Privacy: Hashable, Sendable, Encodable {
+package struct Privacy: Hashable, Sendable, Encodable {
   /// C: the largest Euclidean norm of an example's gradient.
-  public var clip = 1.0
+  package var clip = 1.0
   /// What a worker spends at most on the run. Either this or `noise` is set.
-  public var epsilon: Double?
+  package var epsilon: Double?
   /// sigma: the standard deviation of the noise, divided by C.
-  public var noise: Double?
+  package var noise: Double?
   /// The probability with which the bound `epsilon` may fail.
-  public var delta = Self.defaultDelta
+  package var delta = Self.defaultDelta
   /// The steps that a worker can repeat after restarts, as a share of the run's steps.
-  public var reserve = 0.35
+  package var reserve = 0.35
 
   /// The steps between checkpoints with which the reserve of a run of `steps` pays for five returns to the last one.
   package func checkpointInterval(steps: Int) -> Int { max(1, Int(Double(steps) * reserve / 5)) }

@@ -2,7 +2,7 @@ import ByzAggregation
 import ByzNumerics
 
 /// What a machine needs to know about its run.
-public struct ProtocolConfiguration: Sendable {
+package struct ProtocolConfiguration: Sendable {
   /// Switches with which tests plant bugs or restore the timing of one. No real run changes them.
   package struct Hooks: Sendable {
     /// Replaces `Quorums.adoptionQuorum`.
@@ -33,35 +33,35 @@ public struct ProtocolConfiguration: Sendable {
     package var sharedModel: @Sendable (Vector) -> Vector = { $0 }
   }
 
-  public package(set) var quorums: Quorums
-  public let training: TrainingParameters
-  public package(set) var settings: ProtocolSettings
+  package var quorums: Quorums
+  package let training: TrainingParameters
+  package var settings: ProtocolSettings
   /// F: how servers aggregate momentums.
-  public let rule: any AggregationRule
+  package let rule: any AggregationRule
   /// d: the number of parameters.
-  public let dimension: Int
+  package let dimension: Int
   /// How many of the last parameters are statistics of the model, such as running means. Servers take the
   /// coordinate-wise median of the workers' statistics, or with `fedavg` their weighted average. Clipping, decay and
   /// other rules do not apply to them.
-  public let statistics: Int
+  package let statistics: Int
   /// Whether a momentum has one more element, the worker's weight. Its hash and signature so cover that weight.
   package let isWeighted: Bool
   /// Whether the rule is a user's function.
   package let hasCustomRule: Bool
   /// The trained tensors, in the order of a vector.
-  public let tensors: [ParameterShape]
+  package let tensors: [ParameterShape]
   /// The run's seed, for randomized rules.
-  public let seed: UInt64
+  package let seed: UInt64
   /// Who runs the workers' training loops.
-  public package(set) var loop: TrainingLoop
+  package var loop: TrainingLoop
   /// The full work of a step.
-  public let work: WorkSize
+  package let work: WorkSize
   package var hooks = Hooks()
   package var resources = Resources()
   /// Whether this server sends all models whole, as Byzantine ones may.
   package var sendsWholeModels = false
 
-  public init(
+  package init(
     quorums: Quorums, training: TrainingParameters, settings: ProtocolSettings, rule: any AggregationRule,
     dimension: Int, statistics: Int = 0, tensors: [ParameterShape] = [], seed: UInt64 = 0, loop: TrainingLoop = .node,
     work: WorkSize? = nil
@@ -93,15 +93,15 @@ public struct ProtocolConfiguration: Sendable {
   /// Where the trained parameters are in any vector.
   package var trained: Range<Int> { 0..<dimension - statistics }
 
-  public var kind: ProtocolKind { settings.kind }
+  package var kind: ProtocolKind { settings.kind }
 
-  public var isSynchronous: Bool { kind == .synchronous }
+  package var isSynchronous: Bool { kind == .synchronous }
 
   /// Whether nodes sign their vectors.
-  public var areVectorsSigned: Bool { kind.signs(with: quorums.servers) }
+  package var areVectorsSigned: Bool { kind.signs(with: quorums.servers) }
 
   /// Whether servers agree on the inputs of each step and gather.
-  public var agreesOnInputs: Bool { kind.votes(with: quorums.servers) }
+  package var agreesOnInputs: Bool { kind.votes(with: quorums.servers) }
 
   /// How many servers' models of one step a server needs in order to adopt their median.
   package var adoptionQuorum: Int { hooks.adoptionQuorum ?? quorums.adoptionQuorum }
@@ -109,7 +109,7 @@ public struct ProtocolConfiguration: Sendable {
   /// The context in which the momentums of `senders` are aggregated at `step`. Its seed is equal on all servers.
   ///
   /// - Parameter model: the model to update. An attacker that has none yet tries the rule with zeros.
-  public func aggregationContext(at step: Int, of senders: [NodeID] = [], model: Vector? = nil) -> AggregationContext {
+  package func aggregationContext(at step: Int, of senders: [NodeID] = [], model: Vector? = nil) -> AggregationContext {
     var generator = SeededGenerator(seed: seed, path: [RandomPurpose.aggregation, UInt64(step)])
     var context = AggregationContext(
       seed: generator.next(), senders: senders.map(\.index), threads: resources.threads())
@@ -129,16 +129,16 @@ public struct ProtocolConfiguration: Sendable {
   }
 
   /// The longest time that a node with its quorum of `step` waits for the other vectors.
-  public func graceMilliseconds(at step: Int) -> Int {
+  package func graceMilliseconds(at step: Int) -> Int {
     if step == 0 { return startGraceMilliseconds }
     return max(settings.graceMilliseconds, isSynchronous ? settings.deltaMilliseconds : 0)
   }
 
   /// Whether servers gather (take the median of their models) after the update of `step`. One server never does.
-  public func gathers(after step: Int) -> Bool { nextGather(from: step) == step && quorums.servers.count > 1 }
+  package func gathers(after step: Int) -> Bool { nextGather(from: step) == step && quorums.servers.count > 1 }
 
   /// The number of steps whose models are sent. Workers also get the model after the last step.
-  public var modelSteps: Int { training.steps + 1 }
+  package var modelSteps: Int { training.steps + 1 }
 
   private func steps(of message: Message) -> Int {
     switch message {
@@ -168,7 +168,7 @@ public struct ProtocolConfiguration: Sendable {
 
   /// The first step t at or after `step` that ends with a gather: T divides t + 1. Where servers agree on inputs, the
   /// last step has one, too, so that a late failure does not remain in the final model.
-  public func nextGather(from step: Int) -> Int {
+  package func nextGather(from step: Int) -> Int {
     let periodic = step + (training.gatherEvery - 1 - step % training.gatherEvery)
     return step < training.steps && periodic >= training.steps && agreesOnInputs ? training.steps - 1 : periodic
   }

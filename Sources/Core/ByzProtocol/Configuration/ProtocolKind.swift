@@ -1,5 +1,5 @@
 /// The protocol that a run follows: the field `protocol` of a topology.
-public enum ProtocolKind: String, CaseIterable, Codable, Sendable {
+package enum ProtocolKind: String, CaseIterable, Codable, Sendable {
   /// ByzSGD in which nodes sign their vectors, and servers agree on the inputs of each step (`InputAgreement`).
   case agreed
   /// ByzSGD as in its paper. Messages may take any time, each server uses the vectors that have reached it, and workers
@@ -10,14 +10,14 @@ public enum ProtocolKind: String, CaseIterable, Codable, Sendable {
   case synchronous
 
   /// Whether nodes sign their vectors. A single server is trusted, and workers have no second server to deceive.
-  public func signs(with servers: Group) -> Bool { self == .agreed && servers.count > 1 }
+  package func signs(with servers: Group) -> Bool { self == .agreed && servers.count > 1 }
 
   /// Whether `servers` vote on their inputs. If none may be Byzantine, there is nothing to vote on.
-  public func votes(with servers: Group) -> Bool { self == .agreed && servers.byzantine > 0 }
+  package func votes(with servers: Group) -> Bool { self == .agreed && servers.byzantine > 0 }
 
   /// The fewest replicated servers with which f = `byzantine` of them may be Byzantine.
   /// `Documentation/concepts/quorums.md` derives these bounds.
-  public func minServers(tolerating byzantine: Int) -> Int {
+  package func minServers(tolerating byzantine: Int) -> Int {
     switch self {
     case .agreed: max(2, 3 * byzantine + 1)
     case .paper: 3 * byzantine + 2
@@ -27,5 +27,5 @@ public enum ProtocolKind: String, CaseIterable, Codable, Sendable {
 
   /// Whether a gradient that was requested in an earlier generation may serve for the same step. In a synchronous run
   /// it may be at a model that the filters have not checked.
-  public var reusesGradients: Bool { self != .synchronous }
+  package var reusesGradients: Bool { self != .synchronous }
 }

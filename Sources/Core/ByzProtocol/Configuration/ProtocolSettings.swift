@@ -1,32 +1,32 @@
 import ByzSchema
 
 /// The protocol, how long a node waits in milliseconds, how much it keeps, and how often it saves checkpoints.
-public struct ProtocolSettings: Hashable, Sendable {
-  public var kind: ProtocolKind
+package struct ProtocolSettings: Hashable, Sendable {
+  package var kind: ProtocolKind
   /// The longest time that a node with a quorum waits for the other vectors.
-  public var graceMilliseconds: Int
+  package var graceMilliseconds: Int
   /// How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum was
   /// complete.
-  public var graceShare: Double
+  package var graceShare: Double
   /// The shortest grace period of step 0, in which processes start one after the other.
-  public var startGraceMilliseconds: Int
+  package var startGraceMilliseconds: Int
   /// Delta: the smallest `graceMilliseconds` that a synchronous run uses, and the deadline of votes on inputs.
-  public var deltaMilliseconds: Int
+  package var deltaMilliseconds: Int
   /// The shortest interval at which a waiting node repeats its requests.
-  public var retryMilliseconds: Int
+  package var retryMilliseconds: Int
   /// How long a node that has reached the last step serves the others.
-  public var lingerMilliseconds: Int
+  package var lingerMilliseconds: Int
   /// R: the number of recent steps whose vectors a node keeps for others.
-  public var retainedSteps: Int
+  package var retainedSteps: Int
   /// The number of steps after which servers that agree on inputs compare the memories of their rules.
-  public var memoryCheckEvery = 100
+  package var memoryCheckEvery = 100
   /// The number of steps between checkpoints; 0 for none.
-  public var checkpointEvery: Int
+  package var checkpointEvery: Int
   /// The number of its best evaluated models that a server keeps.
-  public var keptBestModels = 3
+  package var keptBestModels = 3
 
   /// The defaults are those of a long run's topology, except for `kind`: the machines of `paper` need no signer.
-  public init(
+  package init(
     kind: ProtocolKind = .paper, graceMilliseconds: Int = maxGraceMilliseconds, startGraceMilliseconds: Int = 10_000,
     deltaMilliseconds: Int = 500,
     retryMilliseconds: Int = 250, lingerMilliseconds: Int = 3_000, retainedSteps: Int = 3, checkpointEvery: Int = 100
@@ -43,7 +43,7 @@ public struct ProtocolSettings: Hashable, Sendable {
   }
 
   /// 30 days, which no real grace period reaches.
-  public static let maxGraceMilliseconds = 30 * maxWait
+  package static let maxGraceMilliseconds = 30 * maxWait
 
   package static let maxGraceShare = 100.0
 

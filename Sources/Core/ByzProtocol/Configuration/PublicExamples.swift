@@ -5,22 +5,22 @@ import ByzText
 ///
 /// A robust rule outvotes a minority, so attackers can erase a class that few honest sites hold. With public examples,
 /// every honest site objects to that.
-public enum PublicExamples: Hashable, Sendable {
+package enum PublicExamples: Hashable, Sendable {
   /// This many, drawn by the run's seed from a training set that all workers have, with equally many of each class.
   case drawn(count: Int)
   /// Those in a file that the user's program reads. The path is relative to the program's directory.
   case file(String)
 
   /// The number to draw; nil for a file.
-  public var count: Int? { if case .drawn(let count) = self { count } else { nil } }
+  package var count: Int? { if case .drawn(let count) = self { count } else { nil } }
 
   /// The file's relative path; nil for drawn examples.
-  public var path: String? { if case .file(let path) = self { path } else { nil } }
+  package var path: String? { if case .file(let path) = self { path } else { nil } }
 }
 
 extension PublicExamples: CustomStringConvertible {
   /// The value as in a topology.
-  public var description: String {
+  package var description: String {
     switch self {
     case .drawn(let count): "\(count)"
     case .file(let path): path.yamlScalar

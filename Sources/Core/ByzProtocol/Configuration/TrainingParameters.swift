@@ -1,18 +1,18 @@
 import ByzSchema
 
 /// The learning rate of a step: eta_t = initial / (1 + t / decaySteps).
-public struct LearningRate: Hashable, Sendable {
-  public let initial: Double
+package struct LearningRate: Hashable, Sendable {
+  package let initial: Double
   /// The rate has halved after this many steps; nil keeps it constant.
-  public let decaySteps: Double?
+  package let decaySteps: Double?
 
-  public init(initial: Double, decaySteps: Double? = nil) {
+  package init(initial: Double, decaySteps: Double? = nil) {
     self.initial = initial
     self.decaySteps = decaySteps
   }
 
   /// eta_t for t = `step`.
-  public func at(_ step: Int) -> Double {
+  package func at(_ step: Int) -> Double {
     guard let decaySteps else { return initial }
     return initial / (1 + Double(step) / decaySteps)
   }
@@ -22,8 +22,8 @@ public struct LearningRate: Hashable, Sendable {
 ///
 /// The papers on robust aggregation prove their guarantees for momentum at the workers, which reduces the variance of
 /// the rule's inputs. Momentum at the server exists for comparison.
-public struct Momentum: Hashable, Sendable {
-  public enum Form: String, CaseIterable, Sendable {
+package struct Momentum: Hashable, Sendable {
+  package enum Form: String, CaseIterable, Sendable {
     /// m <- beta m + (1 - beta) g; m is used (RESAM: Farhadkhani et al., ICML 2022, algorithm 1).
     case dampened
     /// m <- beta m + g; m is used (El-Mhamdi et al., ICLR 2021, section 2.3). At equal eta, steps are up to 1 / (1 -
@@ -34,7 +34,7 @@ public struct Momentum: Hashable, Sendable {
     case nesterov
   }
 
-  public enum Location: String, CaseIterable, Sendable {
+  package enum Location: String, CaseIterable, Sendable {
     /// Each worker has a momentum of its gradients.
     case worker
     /// Each server has a momentum of the aggregates that it computes.
@@ -42,14 +42,14 @@ public struct Momentum: Hashable, Sendable {
   }
 
   /// The momentum of topologies that do not mention it.
-  public static let `default` = Momentum(coefficient: 0.9, form: .dampened)
+  package static let `default` = Momentum(coefficient: 0.9, form: .dampened)
 
   /// beta, from 0 to below 1.
-  public let coefficient: Double
-  public let form: Form
-  public let location: Location
+  package let coefficient: Double
+  package let form: Form
+  package let location: Location
 
-  public init(coefficient: Double, form: Form, at location: Location = .worker) {
+  package init(coefficient: Double, form: Form, at location: Location = .worker) {
     self.coefficient = coefficient
     self.form = form
     self.location = location
@@ -57,7 +57,7 @@ public struct Momentum: Hashable, Sendable {
 }
 
 /// How often a worker draws each of its examples.
-public enum Balance: String, CaseIterable, Sendable {
+package enum Balance: String, CaseIterable, Sendable {
   /// All examples equally often.
   case none
   /// All of the worker's classes equally often. Workers whose classes have different frequencies then compute similar
@@ -66,50 +66,50 @@ public enum Balance: String, CaseIterable, Sendable {
 }
 
 /// What servers and workers compute. Each property is also a field of a topology.
-public struct TrainingParameters: Hashable, Sendable {
+package struct TrainingParameters: Hashable, Sendable {
   /// How often `examplesPerRound` lets a site train in a round at most. A tiny site would only memorize its examples.
   package static let maxTrainCalls = 16
 
   /// The number of updates that a server makes.
-  public var steps = 500
+  package var steps = 500
   /// The number of examples for a gradient.
-  public var batch = 32
+  package var batch = 32
   /// How these examples are drawn.
-  public var balance = Balance.none
+  package var balance = Balance.none
   /// Examples that every worker adds to its own; nil for none. They need `Balance.classes`.
-  public var publicExamples: PublicExamples?
+  package var publicExamples: PublicExamples?
   /// For a Flower app: a site repeats its training while it stays within this number of examples; nil to train once.
-  public var examplesPerRound: Int?
+  package var examplesPerRound: Int?
   /// H: the number of gradients that a worker computes, each after a local update, before it sends their mean.
-  public var localSteps = 1
+  package var localSteps = 1
   /// The learning rate of local updates; nil for the global one.
-  public var localLearningRate: Double?
+  package var localLearningRate: Double?
   /// The format of momentums, and of the changes of the servers' models.
-  public var precision = Precision.float32
-  public var learningRate = LearningRate(initial: 0.5, decaySteps: 300)
+  package var precision = Precision.float32
+  package var learningRate = LearningRate(initial: 0.5, decaySteps: 300)
   /// The learning rate rises to its value over this many gradients.
-  public var warmupSteps = 0
+  package var warmupSteps = 0
   /// The learning rate falls towards zero over this many final gradients.
-  public var cooldownSteps = 0
+  package var cooldownSteps = 0
   /// How gradients accumulate over steps; nil for plain stochastic gradients.
-  public var momentum: Momentum? = .default
+  package var momentum: Momentum? = .default
   /// The largest Euclidean norm of a gradient; nil for no clipping.
-  public var gradientClip: Double?
+  package var gradientClip: Double?
   /// lambda: lambda * theta is added to each gradient before clipping.
-  public var weightDecay = 0.0
+  package var weightDecay = 0.0
   /// How each worker protects its examples; nil for not at all.
-  public var privacy: Privacy?
+  package var privacy: Privacy?
   /// T: servers gather after every T-th update.
-  public var gatherEvery = 10
+  package var gatherEvery = 10
   /// The number of steps between evaluations of a server's model.
-  public var evaluateEvery = 50
+  package var evaluateEvery = 50
   /// The metric that decides which evaluated model is the best.
-  public var bestBy = BestMetric.loss
+  package var bestBy = BestMetric.loss
 
   /// The default values of a long run, apart from those that depend on the rest of a topology, such as the cooldown.
-  public init() {}
+  package init() {}
 
-  public init(
+  package init(
     steps: Int, gatherEvery: Int, learningRate: LearningRate, momentum: Momentum?,
     gradientClip: Double? = nil, weightDecay: Double = 0, batch: Int = 32, evaluateEvery: Int = 50
   ) {
@@ -124,10 +124,10 @@ public struct TrainingParameters: Hashable, Sendable {
   }
 
   /// How far a server moves in `step`: H times eta, because it gets the mean of H gradients.
-  public func rate(at step: Int) -> Double { Double(localSteps) * gradientRate(at: step * localSteps) }
+  package func rate(at step: Int) -> Double { Double(localSteps) * gradientRate(at: step * localSteps) }
 
   /// The learning rate of a worker's local updates in `step`.
-  public func localRate(at step: Int) -> Double { localLearningRate ?? gradientRate(at: step * localSteps) }
+  package func localRate(at step: Int) -> Double { localLearningRate ?? gradientRate(at: step * localSteps) }
 
   private func gradientRate(at gradients: Int) -> Double {
     let remaining = max(1, Double(gradientCount) - Double(gradients))
@@ -136,7 +136,7 @@ public struct TrainingParameters: Hashable, Sendable {
   }
 
   /// The number of gradients that a worker computes in the whole run.
-  public var gradientCount: Int { steps * localSteps }
+  package var gradientCount: Int { steps * localSteps }
 
   /// The cooldown of a topology that does not mention one, unless workers have their own optimizer.
   package var defaultCooldownSteps: Int { gradientCount / 2 }
@@ -145,7 +145,7 @@ public struct TrainingParameters: Hashable, Sendable {
   package var fiftieth: Int { max(1, steps / 50) }
 
   /// Whether a server evaluates its model after `step`.
-  public func evaluates(after step: Int) -> Bool { step % evaluateEvery == 0 || step == steps }
+  package func evaluates(after step: Int) -> Bool { step % evaluateEvery == 0 || step == steps }
 }
 
 extension TrainingParameters {

@@ -9,7 +9,7 @@
 ///    arrived, and is sent again.
 ///
 /// A Byzantine peer cannot stall a node this way, because the node requests what it lacks from all peers.
-public struct InFlight: Sendable {
+package struct InFlight: Sendable {
   private typealias Sent = (step: Int, number: UInt32)
 
   private let retainedSteps: Int
@@ -26,14 +26,14 @@ public struct InFlight: Sendable {
   /// - Parameters:
   ///   - retainedSteps: R, the number of recent steps whose vectors a node keeps.
   ///   - isHonest: whether the node does not resend vectors in flight.
-  public init(retaining retainedSteps: Int, isHonest: Bool) {
+  package init(retaining retainedSteps: Int, isHonest: Bool) {
     self.retainedSteps = retainedSteps
     self.isHonest = isHonest
   }
 
   /// Returns the receivers that get `message` now, with its number: a vector's own, or in a request that of the last
   /// vector from the receiver.
-  public mutating func send(_ message: Message, to receivers: [NodeID]) -> [(receiver: NodeID, number: UInt32)] {
+  package mutating func send(_ message: Message, to receivers: [NodeID]) -> [(receiver: NodeID, number: UInt32)] {
     switch message {
     case .request, .incrementRequest:
       return receivers.map { ($0, received[$0] ?? 0) }
@@ -52,7 +52,7 @@ public struct InFlight: Sendable {
   }
 
   /// Records a message that arrived from `peer`.
-  public mutating func receive(_ message: Message, number: UInt32, from peer: NodeID) {
+  package mutating func receive(_ message: Message, number: UInt32, from peer: NodeID) {
     switch message {
     case .vector, .forwarded, .increment: endOfVector(number: number, from: peer)
     case .request, .incrementRequest: acknowledged[peer] = number
@@ -66,7 +66,7 @@ public struct InFlight: Sendable {
   }
 
   /// Forgets the old link to `peer`: messages in flight may be lost, and the peer may have restarted.
-  public mutating func reconnect(_ peer: NodeID) {
+  package mutating func reconnect(_ peer: NodeID) {
     sent[peer] = nil
     received[peer] = nil
     acknowledged[peer] = nil

@@ -1,16 +1,16 @@
 import ByzNumerics
 
 /// A message on a link, with its signature and number.
-public struct Envelope: Hashable, Sendable {
-  public let message: Message
+package struct Envelope: Hashable, Sendable {
+  package let message: Message
   /// The statement of the vector's author; nil where vectors are not signed.
-  public let signed: SignedStatement?
+  package let signed: SignedStatement?
   /// The number of the message on this link (see `InFlight`).
-  public let number: UInt32
+  package let number: UInt32
   /// The generation of the sender, or that in which the author has signed a forwarded vector.
-  public let generation: Int
+  package let generation: Int
 
-  public init(_ message: Message, _ signed: SignedStatement? = nil, number: UInt32 = 0, generation: Int = 0) {
+  package init(_ message: Message, _ signed: SignedStatement? = nil, number: UInt32 = 0, generation: Int = 0) {
     self.message = message
     self.signed = signed
     self.number = number
@@ -18,7 +18,7 @@ public struct Envelope: Hashable, Sendable {
   }
 
   /// A message from `peer`. An empty `signature` means none.
-  public init(_ message: Message, signature: [UInt8], sentBy peer: NodeID, number: UInt32, generation: Int) {
+  package init(_ message: Message, signature: [UInt8], sentBy peer: NodeID, number: UInt32, generation: Int) {
     let hash = signature.isEmpty ? nil : message.vectorHash
     let statement = Statement(
       by: message.author(sentBy: peer), of: message.subject ?? .incarnation, in: generation,
@@ -34,9 +34,9 @@ public struct Envelope: Hashable, Sendable {
 /// for (peer, envelope) in session.send(message, to: peers) { deliver(envelope, to: peer) }
 /// if case .success(let event) = session.receive(envelope, from: peer) { actions = machine.handle(event, at: now) }
 /// ```
-public struct Session: Sendable {
+package struct Session: Sendable {
   /// Why a message does not reach the machine.
-  public enum ReceiveError: String, Error {
+  package enum ReceiveError: String, Error {
     /// A vector or hash has no valid signature of its author, or has one where vectors are not signed.
     case signature
     /// Workers do not accept forwarded vectors.
@@ -48,7 +48,7 @@ public struct Session: Sendable {
   private static let maxOwnSignatures = 64
 
   /// The generation of the node.
-  public private(set) var generation = 0
+  package private(set) var generation = 0
   private let node: NodeID
   private let isHonest: Bool
   private let signer: (any Signer)?
@@ -64,7 +64,7 @@ public struct Session: Sendable {
   ///   - signer: signs for the node; nil where vectors are not signed.
   ///   - isHonest: whether the node sends all peers the same vector of a kind and step, and does not resend vectors in
   ///     flight.
-  public init(
+  package init(
     of node: NodeID, in configuration: ProtocolConfiguration, signingBy signer: (any Signer)?, isHonest: Bool
   ) {
     self.node = node
@@ -74,7 +74,7 @@ public struct Session: Sendable {
   }
 
   /// Sends and accepts the messages of `generation` from now on.
-  public mutating func enter(generation: Int) {
+  package mutating func enter(generation: Int) {
     guard generation != self.generation else { return }
     self.generation = generation
     ownSignatures = []
@@ -87,7 +87,7 @@ public struct Session: Sendable {
   ///   - message: the message to send.
   ///   - signed: the statement of the vector's author, if that is another node.
   ///   - peers: the intended receivers.
-  public mutating func send(
+  package mutating func send(
     _ message: Message, _ signed: SignedStatement? = nil, to peers: [NodeID]
   ) -> [(peer: NodeID, envelope: Envelope)] {
     let numbers = inFlight.send(message, to: peers)
@@ -121,7 +121,7 @@ public struct Session: Sendable {
   ///   - message: the message; nil for the greeting of a new connection.
   ///   - claimed: the node that the message claims to be from.
   ///   - owner: the node at the other end of the link.
-  public static func sender(of message: Message?, claiming claimed: NodeID, over owner: NodeID) -> NodeID? {
+  package static func sender(of message: Message?, claiming claimed: NodeID, over owner: NodeID) -> NodeID? {
     // A forwarded vector claims to be from its author.
     if case .forwarded? = message { return owner }
     return claimed == owner ? owner : nil
@@ -129,7 +129,7 @@ public struct Session: Sendable {
 
   /// Checks an envelope from `peer`, and returns the event for the machine. Only a forwarded model or checkpoint may be
   /// of an earlier generation (`InheritedQuorum`).
-  public mutating func receive(_ envelope: Envelope, from peer: NodeID) -> Result<Event, ReceiveError> {
+  package mutating func receive(_ envelope: Envelope, from peer: NodeID) -> Result<Event, ReceiveError> {
     let message = envelope.message
     let signed = envelope.signed
     inFlight.receive(message, number: envelope.number, from: peer)
@@ -149,8 +149,8 @@ public struct Session: Sendable {
   }
 
   /// Records that the vector with `number` from `peer` cannot be read, so that a request gets it again.
-  public mutating func lose(number: UInt32, from peer: NodeID) { inFlight.endOfVector(number: number, from: peer) }
+  package mutating func lose(number: UInt32, from peer: NodeID) { inFlight.endOfVector(number: number, from: peer) }
 
   /// Forgets the old link to `peer`. Messages in flight may be lost.
-  public mutating func reconnect(_ peer: NodeID) { inFlight.reconnect(peer) }
+  package mutating func reconnect(_ peer: NodeID) { inFlight.reconnect(peer) }
 }

@@ -1,12 +1,12 @@
 /// Counts messages and bytes that a node sent, by kind, and messages that it dropped, by peer and reason. The number of
 /// counters is bounded, whatever peers send.
-public struct TrafficCounters: Codable, Sendable, Equatable {
-  public struct Sent: Codable, Sendable, Equatable {
-    public var messages = 0
+package struct TrafficCounters: Codable, Sendable, Equatable {
+  package struct Sent: Codable, Sendable, Equatable {
+    package var messages = 0
     /// Bytes of headers and payloads, without the overhead of ZeroMQ and the network.
-    public var bytes = 0
+    package var bytes = 0
 
-    public init(messages: Int = 0, bytes: Int = 0) {
+    package init(messages: Int = 0, bytes: Int = 0) {
       self.messages = messages
       self.bytes = bytes
     }
@@ -17,19 +17,19 @@ public struct TrafficCounters: Codable, Sendable, Equatable {
   }
 
   /// What the node sent, by kind of message.
-  public var sent: [String: Sent] = [:]
+  package var sent: [String: Sent] = [:]
   /// Dropped messages, by peer and reason. Unknown peers are counted by address, or as `unknown` if that is not known
   /// or there are too many.
-  public var dropped: [String: [String: Int]] = [:]
+  package var dropped: [String: [String: Int]] = [:]
 
   /// The addresses of unknown peers that have their own entries in `dropped`.
   private var addresses: Set<String> = []
   private static let maxAddresses = 32
 
-  public init() {}
+  package init() {}
 
   /// Counts a dropped message of `peer`; nil for an unknown peer.
-  public mutating func countDropped(from peer: NodeID?, _ reason: String) {
+  package mutating func countDropped(from peer: NodeID?, _ reason: String) {
     dropped[peer?.description ?? "unknown", default: [:]][reason, default: 0] += 1
   }
 

@@ -2,20 +2,20 @@ import ByzAggregation
 import ByzNumerics
 
 /// One aggregation of a server, for measurements. It shares its vectors' memory, so receivers release it soon.
-public struct AggregationSample: Sendable {
+package struct AggregationSample: Sendable {
   /// The momentums without statistics, in the order of their senders.
-  public let inputs: [Vector]
+  package let inputs: [Vector]
   /// How many of `inputs` can be Byzantine.
-  public let tolerated: Int
+  package let tolerated: Int
   /// The rule's result.
-  public let aggregate: Vector
+  package let aggregate: Vector
   /// `RuleState.senderWeights` after that result.
-  public let weights: [Double]
+  package let weights: [Double]
   /// The variance-to-norm ratio of the honest momentums, and then of their gradients. Only a simulation knows these.
-  public var exactNoise: [Double]?
+  package var exactNoise: [Double]?
 
   /// A sample that copies and computes nothing.
-  public init(of inputs: [Vector], tolerating f: Int, aggregate: Vector, weights: [Double] = []) {
+  package init(of inputs: [Vector], tolerating f: Int, aggregate: Vector, weights: [Double] = []) {
     self.weights = weights
     self.inputs = inputs
     self.aggregate = aggregate
@@ -23,7 +23,7 @@ public struct AggregationSample: Sendable {
   }
 
   /// Returns `exactNoise`, or else an estimate of its first number, which takes several passes over the inputs.
-  public func noise() -> [Double] {
+  package func noise() -> [Double] {
     exactNoise ?? VarianceToNorm.estimate(of: inputs, tolerating: tolerated, around: aggregate).map { [$0] } ?? []
   }
 }

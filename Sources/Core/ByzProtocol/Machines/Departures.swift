@@ -60,7 +60,7 @@ struct Departures {
 
 extension Group {
   /// max(f, n - q) + 1: if so many of the group have left, the other nodes stop.
-  public var departuresToStop: Int { max(byzantine, count - quorum) + 1 }
+  package var departuresToStop: Int { max(byzantine, count - quorum) + 1 }
 }
 
 extension Quorums {
@@ -71,19 +71,19 @@ extension Quorums {
   /// Byzantine, and a restarted server cannot know.
   ///
   /// - Parameter left: how many workers have left.
-  public func momentumQuorum(left: Int) -> Int {
+  package func momentumQuorum(left: Int) -> Int {
     let remaining = workers.count - min(left, workers.byzantine)
     return max(2 * workers.byzantine + 1, min(workers.quorum, remaining))
   }
 
   /// How many workers may leave, or be silent after others have left, while the run continues.
-  public var spareWorkers: Int { workers.count - momentumQuorum(left: workers.count) }
+  package var spareWorkers: Int { workers.count - momentumQuorum(left: workers.count) }
 
   /// How many workers must enter a new generation: those that a step needs, and at most n_w - f_w.
   var workersForGeneration: Int { workers.count - max(spareWorkers, workers.byzantine) }
 
   /// Why `rule` cannot aggregate the momentums that remain after workers have left; nil if it can.
-  public func violationAfterLeaving(under rule: some AggregationRule) -> String? {
+  package func violationAfterLeaving(under rule: some AggregationRule) -> String? {
     (workers.count - spareWorkers...workers.count).lazy.compactMap { count in
       rule.violation(inputs: count, tolerating: tolerance(of: count)).map { "with \(count) momentums, \($0)" }
     }.first

@@ -22,7 +22,7 @@ import ByzNumerics
 /// 4. The faults of a Byzantine node rewrite all of their actions.
 ///
 /// No requirement has a default, so a wrapper that forgets to forward one does not compile.
-public protocol Machine: Sendable {
+package protocol Machine: Sendable {
   var id: NodeID { get }
 
   /// Returns the actions that an event causes, in order.
@@ -46,7 +46,7 @@ public protocol Machine: Sendable {
 }
 
 /// What can happen to a node.
-public enum Event: Sendable {
+package enum Event: Sendable {
   /// The node starts. This event comes first, and only once.
   case start
   /// A message arrived over the link of this peer, whatever origin it claims. Where vectors are signed, `signed` is the
@@ -74,7 +74,7 @@ public enum Event: Sendable {
 
 /// The wait that a timer belongs to. Only `Action.enter` cancels timers: a machine ignores those whose
 /// wait is over.
-public enum Timer: Hashable, Sendable {
+package enum Timer: Hashable, Sendable {
   /// A part of the grace period is over.
   case grace(VectorKind, step: Int)
   /// A part of the wait for a pulled model is over. `attempt` counts the servers tried in this step, from 0.
@@ -102,7 +102,7 @@ public enum Timer: Hashable, Sendable {
 /// 2. `convict` comes before the proof is sent, so that the node can always send it again.
 /// 3. `save` may complete at any time, except for the last step.
 /// 4. `enter`, `diverge` and `finish` come last.
-public enum Action: Sendable {
+package enum Action: Sendable {
   /// Send the message to each of these nodes. If a peer does not read, a newer message replaces an older one
   /// (`Message.slot`).
   case send(Message, to: [NodeID])
@@ -149,20 +149,20 @@ public enum Action: Sendable {
 }
 
 /// A change to one byte of a frame.
-public struct Damage: Hashable, Sendable {
+package struct Damage: Hashable, Sendable {
   /// The index of the byte, modulo the length of the frame.
-  public let byte: Int
+  package let byte: Int
   /// The bits to flip.
-  public let bits: UInt8
+  package let bits: UInt8
 
-  public init(byte: Int, bits: UInt8) {
+  package init(byte: Int, bits: UInt8) {
     self.byte = byte
     self.bits = bits
   }
 }
 
 /// What a machine reports for metrics and progress.
-public enum Report: Sendable {
+package enum Report: Sendable {
   /// A server reached `step`. Before that, it aggregated the momentums of `contributors`, and the rule averaged those
   /// of `selected`. Some steps (`includesNoise`) have a `sample`.
   case updated(
@@ -197,7 +197,7 @@ public enum Report: Sendable {
 }
 
 /// Why a message was dropped.
-public enum Rejection: String, CaseIterable, Sendable {
+package enum Rejection: String, CaseIterable, Sendable {
   /// The message's step is over. This is harmless: the network or the sender was slow.
   case late
   /// The sender has already sent a vector of this kind and step.

@@ -2,20 +2,20 @@ import ByzNumerics
 
 extension Message {
   /// All that links need to know of a message without understanding it.
-  public struct Traits {
+  package struct Traits {
     /// The name under which the message is counted.
-    public let name: String
-    public let senders: Roles
-    public let receivers: Roles
+    package let name: String
+    package let senders: Roles
+    package let receivers: Roles
     /// The bytes of a payload that is not a vector.
     fileprivate let size: Int
     fileprivate let slot: Slot
     /// How many messages can wait in the slot.
-    public let maxInSlot: Int
+    package let maxInSlot: Int
     /// Whether the message has a deadline, and leaves before all others that wait.
-    public let isUrgent: Bool
+    package let isUrgent: Bool
     /// Whether nodes of other generations than the sender's may use the message.
-    public let crossesGenerations: Bool
+    package let crossesGenerations: Bool
 
     /// - Parameter slot: nil if only the newest message of this name matters.
     fileprivate init(
@@ -34,21 +34,21 @@ extension Message {
   }
 
   /// The nodes at one end of a link.
-  public enum Roles {
+  package enum Roles {
     case servers, workers, all
 
-    public func contains(_ role: Role) -> Bool { self == .all || self == (role == .server ? .servers : .workers) }
+    package func contains(_ role: Role) -> Bool { self == .all || self == (role == .server ? .servers : .workers) }
   }
 
   /// The size of the payload, in bytes.
-  public var payloadBytes: Int { vector?.storedBytes.count ?? traits.size }
+  package var payloadBytes: Int { vector?.storedBytes.count ?? traits.size }
 
   /// Where a message waits in the send queue for a peer that does not read. A newer message replaces an older one in
   /// the same slot.
   ///
   /// A slot must not depend on anything that another node than the sender chooses. Otherwise a faulty node could make
   /// the sender replace a message that is still needed.
-  public enum Slot: Hashable, Sendable {
+  package enum Slot: Hashable, Sendable {
     case newest(String)
     case vector(VectorKind, step: Int)
     case hash(VectorKind, step: Int)
@@ -60,7 +60,7 @@ extension Message {
   }
 
   /// The table of all kinds of message.
-  public var traits: Traits {
+  package var traits: Traits {
     switch self {
     case .vector(.model, let step, _):
       Traits("model", from: .servers, to: .all, slot: .vector(.model, step: step))
@@ -119,7 +119,7 @@ extension Message {
   /// Vectors of one kind have R slots, for consecutive steps, and so have their hashes. In a single slot, older
   /// vectors for a lagging server would replace the newest, which is sent first and would never arrive over a slow
   /// link.
-  public func slot(retaining retainedSteps: Int) -> Slot {
+  package func slot(retaining retainedSteps: Int) -> Slot {
     switch traits.slot {
     case .vector(let kind, let step): kind.slot(ofStep: step, retaining: retainedSteps)
     case .hash(let kind, let step): .hash(kind, step: step % retainedSteps)
@@ -134,7 +134,7 @@ extension Message {
 
 extension VectorKind {
   /// The slot in the send queue of a message with a vector of this kind and `step`.
-  public func slot(ofStep step: Int, retaining retainedSteps: Int) -> Message.Slot {
+  package func slot(ofStep step: Int, retaining retainedSteps: Int) -> Message.Slot {
     .vector(self, step: step % retainedSteps)
   }
 }

@@ -1,7 +1,7 @@
 import ByzNumerics
 
 /// The kind of a vector that nodes exchange.
-public enum VectorKind: UInt8, CaseIterable, Sendable {
+package enum VectorKind: UInt8, CaseIterable, Sendable {
   /// theta_t, a server's model at the start of step t: sent to workers in a Scatter round, and to servers that fell
   /// behind.
   case model = 1
@@ -13,11 +13,11 @@ public enum VectorKind: UInt8, CaseIterable, Sendable {
   case checkpoint = 4
 
   /// The role of the nodes that make such vectors.
-  public var sender: Role { self == .momentum ? .worker : .server }
+  package var sender: Role { self == .momentum ? .worker : .server }
 }
 
 /// Why a node sends signed statements.
-public enum StatementTopic: UInt8, CaseIterable, Sendable {
+package enum StatementTopic: UInt8, CaseIterable, Sendable {
   /// A report of what other nodes signed recently.
   case news = 0
   /// A proof of equivocation: two statements that contradict each other.
@@ -35,7 +35,7 @@ public enum StatementTopic: UInt8, CaseIterable, Sendable {
 /// A message between nodes. `traits` has the sender, receiver, slot and size of each kind.
 ///
 /// Large and rare cases are indirect, here and in `Action`, so that the frequent ones are cheap to copy.
-public enum Message: Hashable, Sendable {
+package enum Message: Hashable, Sendable {
   /// A vector of one step.
   ///
   /// A momentum also requests the next model or its hash (`ModelDelivery`), so a normal step needs no requests.
@@ -115,7 +115,7 @@ public enum Message: Hashable, Sendable {
   }
 
   /// What the author of the message's vector or hash signs; nil for messages that are never signed.
-  public var subject: Statement.Subject? {
+  package var subject: Statement.Subject? {
     switch self {
     case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _), .hash(let kind, let step, _):
       .vector(kind, step: step)
@@ -132,7 +132,7 @@ public enum Message: Hashable, Sendable {
   }
 
   /// The node that made the message, if `peer` sent it.
-  public func author(sentBy peer: NodeID) -> NodeID {
+  package func author(sentBy peer: NodeID) -> NodeID {
     if case .forwarded(_, _, _, let author) = self { author } else { peer }
   }
 }

@@ -35,18 +35,18 @@ extension ProtocolConfiguration {
 
   /// Whether `step` is the first one or comes right after a gather. At such steps the outliers filter takes its
   /// reference.
-  public func isReference(_ step: Int) -> Bool { step == 0 || gathers(after: step - 1) }
+  package func isReference(_ step: Int) -> Bool { step == 0 || gathers(after: step - 1) }
 
   /// The order in which `worker` tries the servers: the one at position j starts with the server at position
   /// (j + t) mod n_ps.
-  public func pullOrder(of worker: Int, at step: Int) -> [NodeID] {
+  package func pullOrder(of worker: Int, at step: Int) -> [NodeID] {
     let first = (quorums.workers.position(of: worker) ?? 0) + step
     return (0..<quorums.servers.count).map { .server(quorums.servers.index(at: (first + $0) % quorums.servers.count)) }
   }
 }
 
 /// The origin of the parameters at which a worker computed a gradient.
-public enum ModelSource: String, CaseIterable, Sendable {
+package enum ModelSource: String, CaseIterable, Sendable {
   /// The coordinate-wise median of a quorum of servers' models.
   case median
   /// One server's model that the filters accepted.

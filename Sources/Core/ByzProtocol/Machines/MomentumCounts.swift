@@ -3,33 +3,33 @@ import ByzNumerics
 /// How many of a worker's momentums arrived in time at a server and were used, since the server's process started.
 ///
 /// `early + grace + late <= steps` and `used <= early + grace`. In the remaining steps, no momentum arrived.
-public struct MomentumCounts: Hashable, Codable, Sendable {
+package struct MomentumCounts: Hashable, Codable, Sendable {
   /// The steps that the server aggregated.
-  public var steps = 0
+  package var steps = 0
   /// Steps in which the momentum was part of the quorum.
-  public var early = 0
+  package var early = 0
   /// Steps in which the momentum arrived within the grace period.
-  public var grace = 0
+  package var grace = 0
   /// Steps in which the momentum arrived after the aggregation.
-  public var late = 0
+  package var late = 0
   /// Steps in which the aggregation rule used the momentum.
-  public var used = 0
+  package var used = 0
   /// The median of `used` over all workers.
-  public var medianUsed = 0
+  package var medianUsed = 0
   /// The time from sending a model to receiving its momentum, even a late one: the median of the last few; 0 if
   /// unknown.
-  public var neededMicroseconds = 0
+  package var neededMicroseconds = 0
   /// The lower median of `neededMicroseconds` over the workers for which it is known.
-  public var medianNeededMicroseconds = 0
+  package var medianNeededMicroseconds = 0
 
   /// From so many steps on, the times are those of usual steps: their median leaves out the first, in which programs
   /// load their data.
   package static let minSteps = 3
 
-  public init() {}
+  package init() {}
 
   /// All counts, with their names in files.
-  public static var fields: [(name: String, path: WritableKeyPath<Self, Int>)] {
+  package static var fields: [(name: String, path: WritableKeyPath<Self, Int>)] {
     [
       ("steps", \.steps), ("early", \.early), ("grace", \.grace), ("late", \.late), ("used", \.used),
       ("median_used", \.medianUsed),
@@ -38,13 +38,13 @@ public struct MomentumCounts: Hashable, Codable, Sendable {
   }
 
   /// Steps in which the momentum arrived in time to be aggregated.
-  public var inTime: Int { early + grace }
+  package var inTime: Int { early + grace }
 
   /// 25 days, more than any step takes.
   static let maxMicroseconds = 1 << 41
 
   /// Whether an honest server can have these counts in a run of `steps` steps.
-  public func isPossible(in steps: Int) -> Bool {
+  package func isPossible(in steps: Int) -> Bool {
     let counts = [self.steps, early, grace, late, used, medianUsed]
     let times = [neededMicroseconds, medianNeededMicroseconds]
     return counts.allSatisfy { 0...steps ~= $0 } && times.allSatisfy { 0...Self.maxMicroseconds ~= $0 }
@@ -54,10 +54,10 @@ public struct MomentumCounts: Hashable, Codable, Sendable {
 
 extension MomentumCounts {
   /// The length of the encoded counts in bytes.
-  public static var length: Int { 8 * fields.count }
+  package static var length: Int { 8 * fields.count }
 
   /// All fields in order, as unsigned little-endian integers of 64 bits.
-  public var bytes: [UInt8] {
+  package var bytes: [UInt8] {
     Self.fields.flatMap { field in withUnsafeBytes(of: UInt64(self[keyPath: field.path]).littleEndian, Array.init) }
   }
 
@@ -66,7 +66,7 @@ extension MomentumCounts {
   /// - Parameters:
   ///   - bytes: `length` bytes from a peer.
   ///   - steps: the length of the run.
-  public init?(_ bytes: UnsafeRawBufferPointer, steps: Int) {
+  package init?(_ bytes: UnsafeRawBufferPointer, steps: Int) {
     guard bytes.count == Self.length else { return nil }
     for (index, field) in Self.fields.enumerated() {
       let value = UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: 8 * index, as: UInt64.self))

@@ -1,7 +1,7 @@
 import ByzNumerics
 
 /// How a node's part in a run ends.
-public enum Notice: Sendable, CustomStringConvertible {
+package enum Notice: Sendable, CustomStringConvertible {
   /// A worker has the model after the last step, the median of the models of `contributors`.
   case finalModel(Vector, contributors: [NodeID])
   /// This worker takes no part in `step` and later ones. It lingers, and `Action.finish` follows.
@@ -13,7 +13,7 @@ public enum Notice: Sendable, CustomStringConvertible {
   case stopped(left: [NodeID: Int])
 
   /// For example `stalled: workers left: worker-0 at step 20`.
-  public var description: String {
+  package var description: String {
     switch self {
     case .finalModel(_, let servers):
       "has the final model, the median of \(servers.map(\.description).joined(separator: ", "))"

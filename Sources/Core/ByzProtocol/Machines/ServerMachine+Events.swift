@@ -2,7 +2,7 @@ import ByzNumerics
 
 /// How a server reacts to each event. Whatever may complete its inputs ends with `advance`.
 extension ServerMachine {
-  public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
+  package mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     if phase.isTraining { inputs.recordWait(of: time - now) }
     now = time
     service.replies.lateness = phase.isTraining ? inputs.waitPolicy.latenessForRations(at: now) : nil

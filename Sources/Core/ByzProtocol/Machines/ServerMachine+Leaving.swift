@@ -3,7 +3,7 @@ extension ServerMachine {
   /// How often a late server requests what it lacks before it blames those that left. It may only have fallen behind.
   private static let requestsBeforeStall = 4
 
-  public func departure(of peer: NodeID) -> Int? { inputs.departures.steps[peer] }
+  package func departure(of peer: NodeID) -> Int? { inputs.departures.steps[peer] }
 
   mutating func noteReturn(of peer: NodeID, at step: Int? = nil) {
     if inputs.departures.forget(peer, seenAt: step) { lingering.expect(peer) }

@@ -11,7 +11,7 @@ import ByzNumerics
 /// to the workers whose turn it is.
 ///
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), section 3.2.
-public struct ServerMachine: TrainingMachine {
+package struct ServerMachine: TrainingMachine {
   enum Phase {
     /// Finds out after a restart where the others are, or which checkpoint all can resume from.
     case resuming
@@ -31,14 +31,14 @@ public struct ServerMachine: TrainingMachine {
     }
   }
 
-  public let id: NodeID
+  package let id: NodeID
   let configuration: ProtocolConfiguration
   let workers: [NodeID]
   let others: [NodeID]
   var phase = Phase.collecting
   /// t, the number of updates made; never decreases.
   var step = 0
-  public internal(set) var progress = TrainingProgress()
+  package internal(set) var progress = TrainingProgress()
   var model: Vector
   var inputs: InputSource
   var service: ModelService
@@ -46,7 +46,7 @@ public struct ServerMachine: TrainingMachine {
   var now = Duration.zero
   /// The inputs of the last update, for the next report; nil if the model was adopted.
   var aggregated: (contributors: [NodeID], selected: [NodeID], sample: AggregationSample?)?
-  public internal(set) var ruleMemory: RuleMemory
+  package internal(set) var ruleMemory: RuleMemory
   /// The momentum of the aggregates, if servers have it. Gathers align models, but not these momentums.
   var recursion: MomentumRecursion
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
@@ -67,7 +67,7 @@ public struct ServerMachine: TrainingMachine {
   ///   - model: theta_0, which is equal on all honest nodes. A server with `checkpoints` does not use it.
   ///   - checkpoints: the saved checkpoints of a restarted server; nil at the start of a run, or if it lost them.
   ///   - state: what it knows from earlier generations and processes.
-  public init(
+  package init(
     _ index: Int, _ configuration: ProtocolConfiguration, model: Vector, resuming checkpoints: [Checkpoint]? = nil,
     inheriting state: CrossGenerationState = CrossGenerationState()
   ) {
@@ -89,16 +89,16 @@ public struct ServerMachine: TrainingMachine {
     resumption = Resumption(of: id, from: checkpoints ?? recentCheckpoints, in: configuration)
   }
 
-  public var checkpoints: [Checkpoint] {
+  package var checkpoints: [Checkpoint] {
     // For a step that the server skipped, only the model exists.
     let all = service.models.vectors(from: 0).map { Checkpoint(step: $0.step, model: $0.vector) }
     let skipped = all.filter { !recentCheckpoints.map(\.step).contains($0.step) }
     return (recentCheckpoints + skipped).sorted { $0.step < $1.step }
   }
 
-  public var keptVectors: [Message] { (resumption.newestFetchedQuorum ?? catchUp.keptQuorum).forwarded }
+  package var keptVectors: [Message] { (resumption.newestFetchedQuorum ?? catchUp.keptQuorum).forwarded }
 
-  public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
+  package func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     if catchUp.keptQuorum.holds(kind, step, from: author) { return true }
     return switch kind {
     case .momentum: inputs.momentums.inbox.holds(step, from: author)
@@ -112,7 +112,7 @@ public struct ServerMachine: TrainingMachine {
 
   /// - Invariant: while it collects, the server wants momentums of its step, and keeps its model of that step.
   /// - Invariant: while it gathers, it wants models of this gather, and momentums of the next step.
-  public func checkInvariants() -> String? {
+  package func checkInvariants() -> String? {
     let wanted = (momentums: inputs.momentums.wanted, gather: inputs.gatherModels.wanted)
     switch phase {
     case .collecting where wanted != (step, configuration.nextGather(from: step)),

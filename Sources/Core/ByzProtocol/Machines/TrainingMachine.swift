@@ -1,7 +1,7 @@
 import ByzAggregation
 
 /// The innermost machine of a node, which trains during one generation. `GenerationMachine` follows its state.
-public protocol TrainingMachine: Machine {
+package protocol TrainingMachine: Machine {
   var progress: TrainingProgress { get }
 
   /// What the aggregation rule of a server remembers.
@@ -12,7 +12,7 @@ public protocol TrainingMachine: Machine {
 }
 
 /// How far a `TrainingMachine` has come.
-public struct TrainingProgress: Sendable {
+package struct TrainingProgress: Sendable {
   enum Stage {
     /// The machine takes steps, or finds out where to resume.
     case training

@@ -10,7 +10,7 @@ import ByzNumerics
 ///
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), section 3.2, Scatter; momentum at the worker after El-Mhamdi
 /// et al., ICLR 2021.
-public struct WorkerMachine: TrainingMachine {
+package struct WorkerMachine: TrainingMachine {
   enum Phase {
     /// Waits for a quorum of models of step `models.wanted` or a newer one.
     case collecting
@@ -34,7 +34,7 @@ public struct WorkerMachine: TrainingMachine {
     var pull: PullAttempt?
   }
 
-  public let id: NodeID
+  package let id: NodeID
   let configuration: ProtocolConfiguration
   let servers: [NodeID]
   var phase = Phase.collecting
@@ -56,7 +56,7 @@ public struct WorkerMachine: TrainingMachine {
   var divergence: DivergenceDetector
   /// The saved checkpoints that are still ahead of the worker, kept because the servers may jump to their steps.
   var saved: [Checkpoint]
-  public internal(set) var progress = TrainingProgress()
+  package internal(set) var progress = TrainingProgress()
   var nextStep: Int { progress.step.map { $0 + 1 } ?? 0 }
   var momentums: Retention
   /// In a signed run, the inputs of the last median, which the worker forwards to lagging servers.
@@ -80,7 +80,7 @@ public struct WorkerMachine: TrainingMachine {
   ///   - configuration: the run's protocol settings.
   ///   - checkpoints: the saved checkpoints of a restarted worker.
   ///   - workShare: the fraction of a step's full work that it does, above 0 and at most 1.
-  public init(
+  package init(
     _ index: Int, _ configuration: ProtocolConfiguration, resuming checkpoints: [Checkpoint] = [], workShare: Double = 1
   ) {
     id = .worker(index)
@@ -103,26 +103,26 @@ public struct WorkerMachine: TrainingMachine {
     filters = PullFilters(configuration)
   }
 
-  public var checkpoints: [Checkpoint] {
+  package var checkpoints: [Checkpoint] {
     nextStep == 0 ? [] : [Checkpoint(step: nextStep, momentum: estimator.state)]
   }
 
-  public var keptVectors: [Message] { keptQuorum.forwarded }
+  package var keptVectors: [Message] { keptQuorum.forwarded }
 
-  public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
+  package func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     kind == .model && (keptQuorum.holds(.model, step, from: author) || models.inbox.hasAnswer(step, from: author))
   }
 
   /// Empty, since a worker applies no aggregation rule.
-  public var ruleMemory: RuleMemory { RuleMemory() }
+  package var ruleMemory: RuleMemory { RuleMemory() }
 
   /// Nil: only servers remember who has left.
-  public func departure(of peer: NodeID) -> Int? { nil }
+  package func departure(of peer: NodeID) -> Int? { nil }
 
   /// - Invariant: the worker collects or pulls models of the step that its inbox wants.
   /// - Invariant: the step being computed is not complete. The inbox wants the next step, or the same one if a filter
   ///   may still reject the candidate.
-  public func checkInvariants() -> String? {
+  package func checkInvariants() -> String? {
     switch phase {
     case .collecting where wait.step != models.wanted: "waits for step \(wait.step) and wants step \(models.wanted)"
     case .pulling(let pull) where pull.step != models.wanted: "pulls step \(pull.step) and wants step \(models.wanted)"
@@ -134,7 +134,7 @@ public struct WorkerMachine: TrainingMachine {
     }
   }
 
-  public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
+  package mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
     replies.lateness = lingering.hasBegun ? nil : waitPolicy.latenessForRations(at: now)
     if case .reconnected(let peer) = event, departures.forget(peer) { lingering.expect(peer) }

@@ -10,18 +10,18 @@
 ///
 /// Messages, files, random numbers and shares of data use the index. Turns, and arrays with an element for each node,
 /// use the position.
-public struct Group: Hashable, Sendable {
+package struct Group: Hashable, Sendable {
   /// n: how many there are.
-  public let count: Int
+  package let count: Int
   /// f: how many may be Byzantine.
-  public let byzantine: Int
+  package let byzantine: Int
   /// q: from how many distinct nodes a vector of one step is needed.
-  public let quorum: Int
+  package let quorum: Int
   /// In ascending order; nil if the indices are 0 to n - 1.
   private var indicesWithGaps: [Int]?
 
   /// The nodes 0 to `count` - 1. The default quorum is n - f, the largest that Byzantine nodes cannot block.
-  public init(count: Int, byzantine: Int, quorum: Int? = nil) {
+  package init(count: Int, byzantine: Int, quorum: Int? = nil) {
     self.count = count
     self.byzantine = byzantine
     self.quorum = quorum ?? count - byzantine
@@ -30,7 +30,7 @@ public struct Group: Hashable, Sendable {
   /// The same group with other ids.
   ///
   /// - Precondition: `indices` are `count` distinct numbers, and none is negative.
-  public func numbered(_ indices: some Sequence<Int>) -> Group {
+  package func numbered(_ indices: some Sequence<Int>) -> Group {
     let sorted = Set(indices).sorted()
     precondition(sorted.count == count && sorted.allSatisfy { $0 >= 0 }, "\(count) nodes need as many indices")
     var group = self
@@ -39,19 +39,19 @@ public struct Group: Hashable, Sendable {
   }
 
   /// Whether the indices are other than 0 to n - 1.
-  public var hasGaps: Bool { indicesWithGaps != nil }
+  package var hasGaps: Bool { indicesWithGaps != nil }
 
   /// The indices of the nodes, in ascending order.
-  public var indices: [Int] { indicesWithGaps ?? Array(0..<count) }
+  package var indices: [Int] { indicesWithGaps ?? Array(0..<count) }
 
   /// The highest index plus one.
-  public var indexLimit: Int { index(at: count - 1) + 1 }
+  package var indexLimit: Int { index(at: count - 1) + 1 }
 
   /// The index of the node at `position`, which must be below `count`.
-  public func index(at position: Int) -> Int { indicesWithGaps?[position] ?? position }
+  package func index(at position: Int) -> Int { indicesWithGaps?[position] ?? position }
 
   /// The position of the node with `index`; nil if there is no such node.
-  public func position(of index: Int) -> Int? {
+  package func position(of index: Int) -> Int? {
     if let indicesWithGaps { return indicesWithGaps.firstIndex(of: index) }
     return index >= 0 && index < count ? index : nil
   }

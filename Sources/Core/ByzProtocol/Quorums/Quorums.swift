@@ -4,11 +4,11 @@ import ByzAggregation
 ///
 /// Source: El-Mhamdi et al., "Genuinely Distributed Byzantine Machine Learning" (PODC 2020, arXiv 1905.03853), section
 /// 3, for the bounds of its asynchronous protocol; RESAM (ICML 2022, arXiv 2205.12173) for a single trusted server.
-public struct Quorums: Hashable, Sendable {
-  public let servers: Group
-  public let workers: Group
+package struct Quorums: Hashable, Sendable {
+  package let servers: Group
+  package let workers: Group
 
-  public init(servers: Group, workers: Group) {
+  package init(servers: Group, workers: Group) {
     self.servers = servers
     self.workers = workers
   }
@@ -21,7 +21,7 @@ public struct Quorums: Hashable, Sendable {
   ///   - serverQuorum: q_ps; nil for n_ps - f_ps.
   ///   - workerQuorum: q_w; nil for n_w - f_w. The trusted server of an asynchronous run waits for all n_w by default.
   ///   - kind: the protocol.
-  public init(
+  package init(
     servers: (count: Int, byzantine: Int), workers: (count: Int, byzantine: Int),
     serverQuorum: Int? = nil, workerQuorum: Int? = nil, in kind: ProtocolKind = .paper
   ) {
@@ -34,22 +34,22 @@ public struct Quorums: Hashable, Sendable {
   }
 
   /// Whether the run relies on one trusted server, as in the RESAM and momentum papers.
-  public var hasTrustedServer: Bool { servers.count == 1 && servers.byzantine == 0 }
+  package var hasTrustedServer: Bool { servers.count == 1 && servers.byzantine == 0 }
 
   /// Whether Byzantine servers can leave too few honest ones ahead for the others to catch up: q_ps < 3 f_ps + 1.
   private var canStall: Bool { servers.quorum < 3 * servers.byzantine + 1 }
 
   /// The largest f_ps with which servers can agree. The relays grow as n_ps^f_ps.
-  public static let maxByzantineForAgreement = 2
+  package static let maxByzantineForAgreement = 2
 
   /// All servers, in order.
-  public var serverIDs: [NodeID] { servers.indices.map(NodeID.server) }
+  package var serverIDs: [NodeID] { servers.indices.map(NodeID.server) }
 
   /// All workers, in order.
-  public var workerIDs: [NodeID] { workers.indices.map(NodeID.worker) }
+  package var workerIDs: [NodeID] { workers.indices.map(NodeID.worker) }
 
   /// All nodes, servers first, in order.
-  public var nodeIDs: [NodeID] { serverIDs + workerIDs }
+  package var nodeIDs: [NodeID] { serverIDs + workerIDs }
 
   /// How many servers' models of one step a server needs in order to adopt their median: 2 f_ps + 1, so that
   /// honest models are a majority.
@@ -59,42 +59,42 @@ public struct Quorums: Hashable, Sendable {
   ///
   /// - n_ps - f_ps > f_ps models, so that an honest server is really ahead, and
   /// - 2 f_ps - 1 models, because at most f_ps - 1 of the others are Byzantine.
-  public var adoptionQuorum: Int {
+  package var adoptionQuorum: Int {
     hasServerMajority ? 2 * servers.byzantine + 1 : max(servers.count - servers.byzantine, 2 * servers.byzantine - 1)
   }
 
   /// Whether a server that fell behind, and so counts as one of the f_ps, can get `adoptionQuorum` models: n_ps >= 3
   /// f_ps - 1.
-  public var canCatchUp: Bool { adoptionQuorum <= servers.count - servers.byzantine }
+  package var canCatchUp: Bool { adoptionQuorum <= servers.count - servers.byzantine }
 
   /// Whether n_ps > 3 f_ps, so that a quorum of servers is reliable whatever the delays.
-  public var hasServerMajority: Bool { servers.count > 3 * servers.byzantine }
+  package var hasServerMajority: Bool { servers.count > 3 * servers.byzantine }
 
   /// How many servers must keep their checkpoints if others join: these take the median of 2 f_ps + 1, and f_ps may be
   /// silent.
-  public var minRemainingServers: Int { 3 * servers.byzantine + 1 }
+  package var minRemainingServers: Int { 3 * servers.byzantine + 1 }
 
   /// The nodes that `node` has links to. Workers have none among themselves.
-  public func peers(of node: NodeID) -> [NodeID] {
+  package func peers(of node: NodeID) -> [NodeID] {
     serverIDs.filter { $0 != node } + (node.role == .server ? workerIDs : [])
   }
 
   /// Whether the run has a node `id`.
-  public func contains(_ id: NodeID) -> Bool { position(of: id) != nil }
+  package func contains(_ id: NodeID) -> Bool { position(of: id) != nil }
 
   /// How many nodes of its role come before `id`; nil if the run has no such node.
-  public func position(of id: NodeID) -> Int? { group(of: id.role).position(of: id.index) }
+  package func position(of id: NodeID) -> Int? { group(of: id.role).position(of: id.index) }
 
   /// The servers or the workers.
-  public func group(of role: Role) -> Group { role == .server ? servers : workers }
+  package func group(of role: Role) -> Group { role == .server ? servers : workers }
 
   /// The same quorums with other ids. See ``Group/numbered(_:)``.
-  public func numbered(servers serverIndices: [Int], workers workerIndices: [Int]) -> Quorums {
+  package func numbered(servers serverIndices: [Int], workers workerIndices: [Int]) -> Quorums {
     Quorums(servers: servers.numbered(serverIndices), workers: workers.numbered(workerIndices))
   }
 
   /// The nodes of `role` in words, such as `worker-0 to worker-3, worker-6`.
-  public func names(of role: Role) -> String {
+  package func names(of role: Role) -> String {
     let indices = Set(group(of: role).indices)
     let firsts = indices.filter { !indices.contains($0 - 1) }.sorted().map { NodeID(role, $0) }
     let lasts = indices.filter { !indices.contains($0 + 1) }.sorted().map { NodeID(role, $0) }
@@ -104,21 +104,21 @@ public struct Quorums: Hashable, Sendable {
 
 extension Quorums {
   /// An inequality between the numbers of nodes that does not hold, so that the run cannot start.
-  public struct Violation: Hashable, Sendable {
+  package struct Violation: Hashable, Sendable {
     /// The number that violates the inequality.
-    public enum Subject: Hashable, Sendable {
+    package enum Subject: Hashable, Sendable {
       case servers, workers, serverQuorum, workerQuorum
       /// The aggregation rule needs more momentums than a quorum has.
       case rule
     }
 
-    public let subject: Subject
+    package let subject: Subject
     /// The inequality, the given numbers, and what is needed.
-    public let sentence: String
+    package let sentence: String
   }
 
   /// The inequalities that do not hold under `rule` in the protocol `kind`.
-  public func violations(under rule: some AggregationRule, in kind: ProtocolKind) -> [Violation] {
+  package func violations(under rule: some AggregationRule, in kind: ProtocolKind) -> [Violation] {
     let counts = countViolations
     guard counts.isEmpty else { return counts }
     var found = populationViolations(in: kind) + quorumViolations(in: kind)
@@ -148,7 +148,7 @@ extension Quorums {
   /// - Parameters:
   ///   - count: the number of momentums.
   ///   - convicted: how many workers convicted of equivocation have no momentum among these.
-  public func tolerance(of count: Int, besides convicted: Int = 0) -> Int {
+  package func tolerance(of count: Int, besides convicted: Int = 0) -> Int {
     let missing = count > 2 * workers.byzantine ? 0 : workers.count - count
     return max(0, workers.byzantine - max(missing, convicted))
   }
@@ -237,7 +237,7 @@ extension Quorums {
   }
 
   /// Warnings about what remains unprotected in a run that can start, one sentence each.
-  public func warnings(under rule: some AggregationRule, _ settings: ProtocolSettings) -> [String] {
+  package func warnings(under rule: some AggregationRule, _ settings: ProtocolSettings) -> [String] {
     let kind = settings.kind
     var found: [String] = []
     if hasTrustedServer {

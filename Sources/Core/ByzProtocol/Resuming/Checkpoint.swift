@@ -1,17 +1,17 @@
 import ByzNumerics
 
 /// What a node needs in order to continue from a step after a restart.
-public struct Checkpoint: Sendable {
+package struct Checkpoint: Sendable {
   /// t: the step to continue from.
-  public let step: Int
+  package let step: Int
   /// The server's model theta_t; nil for a worker.
-  public let model: Vector?
+  package let model: Vector?
   /// The node's momentum m after step t - 1; nil for zeros.
-  public let momentum: Vector?
+  package let momentum: Vector?
   /// `RuleMemory.saved` of a server, such as its aggregate of step t - 1.
-  public let aggregate: Vector?
+  package let aggregate: Vector?
 
-  public init(step: Int, model: Vector? = nil, momentum: Vector? = nil, aggregate: Vector? = nil) {
+  package init(step: Int, model: Vector? = nil, momentum: Vector? = nil, aggregate: Vector? = nil) {
     self.step = step
     self.model = model
     self.momentum = momentum
@@ -24,7 +24,7 @@ extension Checkpoint {
   package static let kept = 4
 
   /// How many checkpoints a node keeps at most.
-  public static let maxCount = 4 * kept
+  package static let maxCount = 4 * kept
 
   /// The steps whose checkpoints are kept: the newest ones, and the newest that all nodes save, so that stopped servers
   /// have one in common.
@@ -34,7 +34,7 @@ extension Checkpoint {
   ///   - every: the interval, in steps, at which all nodes save one; 0 for never.
   ///   - current: the step that the node has just saved. Later checkpoints are of an earlier generation. They are kept
   ///     separately, so that they evict no new ones, and the run can still return to them.
-  public static func kept(of steps: some Collection<Int>, savedEvery every: Int, at current: Int = .max) -> Set<Int> {
+  package static func kept(of steps: some Collection<Int>, savedEvery every: Int, at current: Int = .max) -> Set<Int> {
     let groups = [steps.filter { $0 <= current }.sorted(), steps.filter { $0 > current }.sorted()]
     return Set(groups.flatMap { $0.suffix(kept) + $0.filter { every > 0 && $0 % every == 0 }.suffix(kept) })
   }

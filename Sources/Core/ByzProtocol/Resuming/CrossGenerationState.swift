@@ -4,21 +4,21 @@ import ByzAggregation
 ///
 /// Each generation has a new machine, which begins with the node's checkpoints and with this state. Everything else
 /// that the previous machine knew is gone. `GenerationMachine` owns the state.
-public struct CrossGenerationState: Sendable {
+package struct CrossGenerationState: Sendable {
   /// The part that also outlives the process, since `Action.promise` writes it to the disk. It belongs to one digest of
   /// the topology, and `byzsgd resume` begins without it.
-  public struct Durable: Hashable, Sendable {
+  package struct Durable: Hashable, Sendable {
     /// Lives as long as the run.
-    public var generations: GenerationRecord
+    package var generations: GenerationRecord
     /// The peers that have told a server that they left, each with the first step in which it takes no part. They may
     /// have ended, and cannot say so again. An entry lives until its peer takes part again, or the server ends
     /// because too many have left.
-    public var departures: [NodeID: Int] = [:]
+    package var departures: [NodeID: Int] = [:]
     /// Whether a server has reached the last step. Its checkpoint of that step does not show this, since it may be from
     /// a run with other settings. Lives as long as the run.
-    public var hasCompleted = false
+    package var hasCompleted = false
 
-    public init(generations: GenerationRecord = GenerationRecord()) { self.generations = generations }
+    package init(generations: GenerationRecord = GenerationRecord()) { self.generations = generations }
   }
 
   var durable: Durable
@@ -40,7 +40,7 @@ public struct CrossGenerationState: Sendable {
   var interruptedTime = Duration.zero
 
   /// The state of a new process, which has found `durable` on its disk.
-  public init(_ durable: Durable = Durable()) {
+  package init(_ durable: Durable = Durable()) {
     self.durable = durable
     finished = Set(durable.departures.keys)
   }

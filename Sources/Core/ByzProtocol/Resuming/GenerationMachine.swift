@@ -12,9 +12,9 @@
 /// miss what it has lost. A run without restarts and attackers sends none of these messages.
 ///
 /// `Documentation/guides/resuming.md` has the argument.
-public struct GenerationMachine: Machine {
+package struct GenerationMachine: Machine {
   /// How a node's process began.
-  public enum Start: Sendable {
+  package enum Start: Sendable {
     /// The node has not taken part in this run before.
     case first
     /// The node has no record of this run, but may have lost it.
@@ -23,13 +23,13 @@ public struct GenerationMachine: Machine {
     case restart(CrossGenerationState.Durable)
 
     /// The state with which the node starts.
-    public var state: CrossGenerationState {
+    package var state: CrossGenerationState {
       if case .restart(let found) = self { CrossGenerationState(found) } else { CrossGenerationState() }
     }
   }
 
   /// Makes the machine of a new generation, which resumes from the given checkpoints.
-  public typealias Factory = @Sendable ([Checkpoint], CrossGenerationState) -> any TrainingMachine
+  package typealias Factory = @Sendable ([Checkpoint], CrossGenerationState) -> any TrainingMachine
 
   /// Whether the node has lost something that this generation may need.
   private enum Standing: Equatable {
@@ -55,7 +55,7 @@ public struct GenerationMachine: Machine {
   /// write, and a Byzantine peer could do both without end.
   private static let maxWritesForPeer = 8
 
-  public let id: NodeID
+  package let id: NodeID
   private let configuration: ProtocolConfiguration
   private let peers: [NodeID]
   private let makeMachine: Factory
@@ -74,7 +74,7 @@ public struct GenerationMachine: Machine {
   /// Wraps `machine`, which has not started, and was made with `start.state`.
   ///
   /// - Parameter newest: the node's newest checkpoint.
-  public init(
+  package init(
     _ machine: some TrainingMachine, _ configuration: ProtocolConfiguration, start: Start, newest: Checkpoint? = nil,
     makeMachine: @escaping Factory
   ) {
@@ -99,19 +99,19 @@ public struct GenerationMachine: Machine {
     }
   }
 
-  public var checkpoints: [Checkpoint] {
+  package var checkpoints: [Checkpoint] {
     completion.stage == .lingering ? machine.checkpoints : state.result ?? machine.checkpoints
   }
 
-  public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
+  package func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     machine.holds(kind, of: step, by: author)
   }
 
-  public var keptVectors: [Message] { machine.keptVectors }
+  package var keptVectors: [Message] { machine.keptVectors }
 
   /// - Invariant: the node says of generations only what it has promised on its disk.
   /// - Invariant: a node that claims a restart repeats its vote.
-  public func checkInvariants() -> String? {
+  package func checkInvariants() -> String? {
     if state.durable.generations != agreement.record {
       return "votes \(agreement.record), and has promised \(state.durable.generations)"
     }
@@ -119,7 +119,7 @@ public struct GenerationMachine: Machine {
     return agreement.checkInvariants() ?? machine.checkInvariants()
   }
 
-  public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
+  package mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
     if case .received(let message, let sender, _) = event, peers.contains(sender) {
       completion.hear(message, from: sender, at: time)

@@ -1,29 +1,29 @@
 /// The generations that a node must remember across restarts. Neither number ever falls.
-public struct GenerationRecord: Hashable, Sendable {
+package struct GenerationRecord: Hashable, Sendable {
   /// The generation that the node is in.
-  public var entered: Int
+  package var entered: Int
   /// The highest generation that a server is ready to enter; at least `entered`.
-  public var ready: Int
+  package var ready: Int
 
-  public init(entered: Int = 0, ready: Int = 0) {
+  package init(entered: Int = 0, ready: Int = 0) {
     self.entered = entered
     self.ready = max(entered, ready)
   }
 }
 
 /// A node's message about generations (`GenerationAgreement`).
-public struct GenerationVote: Hashable, Sendable {
-  public var record: GenerationRecord
+package struct GenerationVote: Hashable, Sendable {
+  package var record: GenerationRecord
   /// Whether the sender was restarted in its generation, or may not sign in it.
-  public var isRestarted: Bool
+  package var isRestarted: Bool
   /// Whether the sender, a server, wants to leave its generation.
-  public var isComplaining: Bool
+  package var isComplaining: Bool
   /// Whether the sender wants the receiver's vote.
-  public var isWaiting: Bool
+  package var isWaiting: Bool
   /// Whether the sender takes no further step in its generation.
-  public var isLingering = false
+  package var isLingering = false
 
-  public init(
+  package init(
     _ record: GenerationRecord, isRestarted: Bool = false, isComplaining: Bool = false, isWaiting: Bool = false
   ) {
     self.record = record
@@ -36,16 +36,16 @@ public struct GenerationVote: Hashable, Sendable {
 /// The payload: `entered` and `ready` as little-endian numbers of 4 bytes, and a byte whose bits 0 to 3 are
 /// `isRestarted`, `isComplaining`, `isWaiting` and `isLingering`.
 extension GenerationVote {
-  public static let length = 9
+  package static let length = 9
 
-  public var bytes: [UInt8] {
+  package var bytes: [UInt8] {
     let flags = [isLingering, isWaiting, isComplaining, isRestarted].reduce(0) { 2 * $0 + ($1 ? 1 : 0) }
     let numbers = UInt64(UInt32(record.ready)) << 32 | UInt64(UInt32(record.entered))
     return (0..<Self.length).map { $0 < 8 ? UInt8(truncatingIfNeeded: numbers >> (8 * $0)) : UInt8(flags) }
   }
 
   /// Reads a payload; nil if no honest node sends it.
-  public init?(_ bytes: UnsafeRawBufferPointer) {
+  package init?(_ bytes: UnsafeRawBufferPointer) {
     guard bytes.count == Self.length, bytes[8] < 16 else { return nil }
     let numbers = [0, 4].map { Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: $0, as: UInt32.self))) }
     guard numbers[0] <= numbers[1] else { return nil }

@@ -1,5 +1,5 @@
 /// What a resuming server's operator should know.
-public enum ResumeWarning: Hashable, Sendable, CustomStringConvertible {
+package enum ResumeWarning: Hashable, Sendable, CustomStringConvertible {
   /// The servers have voted for a while, and not agreed on a step. `servers` have one of `step`, the newest that an
   /// honest server has, and `needed` are needed.
   case waits(step: Int, servers: [NodeID], needed: Int)
@@ -8,7 +8,7 @@ public enum ResumeWarning: Hashable, Sendable, CustomStringConvertible {
   /// The run continues from `step`, and this server has a checkpoint of the later step `newest`.
   case repeatsSteps(from: Int, newest: Int)
 
-  public var description: String {
+  package var description: String {
     switch self {
     case .waits(let step, let servers, let needed):
       "cannot resume yet: \(servers.count) other servers (\(servers.map(\.description).joined(separator: ", "))) offer "

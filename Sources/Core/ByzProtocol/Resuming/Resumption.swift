@@ -346,18 +346,18 @@ extension Resumption {
 }
 
 /// A server's message about the steps from which it can continue.
-public struct ResumeVote: Hashable, Sendable {
+package struct ResumeVote: Hashable, Sendable {
   /// How many steps `saved` and `ready` each have at most.
-  public static let maxSteps = 24
+  package static let maxSteps = 24
 
   /// The steps of the sender's checkpoints.
-  public var saved: Set<Int>
+  package var saved: Set<Int>
   /// The steps from which the sender is ready to continue.
-  public var ready: Set<Int>
+  package var ready: Set<Int>
   /// Whether the sender still waits for votes.
-  public var isWaiting: Bool
+  package var isWaiting: Bool
 
-  public init(saved: Set<Int>, ready: Set<Int> = [], isWaiting: Bool = false) {
+  package init(saved: Set<Int>, ready: Set<Int> = [], isWaiting: Bool = false) {
     self.saved = saved.newest
     self.ready = ready.newest
     self.isWaiting = isWaiting
@@ -372,9 +372,9 @@ extension Set<Int> {
 /// each saved step t, and 2 t + 1 for each step t for which it is ready, in ascending order.
 extension ResumeVote {
   /// The length of the longest payload.
-  public static let maxBytes = 8 * (1 + 2 * maxSteps)
+  package static let maxBytes = 8 * (1 + 2 * maxSteps)
 
-  public var bytes: [UInt8] {
+  package var bytes: [UInt8] {
     let steps = saved.map { 2 * UInt64($0) } + ready.map { 2 * UInt64($0) + 1 }
     return ([isWaiting ? 1 : 0] + steps.sorted()).flatMap { number in
       withUnsafeBytes(of: number.littleEndian) { Array($0) }
@@ -382,7 +382,7 @@ extension ResumeVote {
   }
 
   /// Reads a payload; nil if no honest server sends it in a run of `steps` steps.
-  public init?(_ bytes: some Collection<UInt8>, steps: Int) {
+  package init?(_ bytes: some Collection<UInt8>, steps: Int) {
     guard bytes.count % 8 == 0, 8...Self.maxBytes ~= bytes.count else { return nil }
     let payload = Array(bytes)
     let numbers = stride(from: 0, to: payload.count, by: 8).map { start in

@@ -1,41 +1,41 @@
 import ByzNumerics
 
 /// A generation and a step. The positions of a node's signatures never fall, in lexicographic order.
-public struct SigningPosition: Hashable, Comparable, Sendable {
-  public var generation: Int
-  public var step: Int
+package struct SigningPosition: Hashable, Comparable, Sendable {
+  package var generation: Int
+  package var step: Int
 
-  public init(generation: Int = 0, step: Int = 0) {
+  package init(generation: Int = 0, step: Int = 0) {
     self.generation = generation
     self.step = step
   }
 
-  public static func < (one: Self, other: Self) -> Bool { (one.generation, one.step) < (other.generation, other.step) }
+  package static func < (one: Self, other: Self) -> Bool { (one.generation, one.step) < (other.generation, other.step) }
 }
 
 /// What a node needs in order to sign.
-public struct Signing: Sendable {
+package struct Signing: Sendable {
   /// Signs with the node's key, and checks signatures with all public keys.
-  public let signer: any Signer
+  package let signer: any Signer
   /// The generation in which the node starts.
-  public let generation: Int
+  package let generation: Int
   /// The node may have signed vectors below this position; nil if it has no records of this run.
-  public let reserved: SigningPosition?
+  package let reserved: SigningPosition?
   /// The first statement of each partner (a node of the other role) that the node has received, and the known
   /// signatures of final models.
-  public let persistedStatements: [SignedStatement]
+  package let persistedStatements: [SignedStatement]
   /// The proofs of equivocation that the node has from its earlier processes, with valid signatures.
-  public let proofs: [Evidence]
+  package let proofs: [Evidence]
   /// A random number that stays the same after a restart, unless the node has lost its records.
-  public let incarnation: Statement.Hash
+  package let incarnation: Statement.Hash
   /// How long the steps that a node reserves for signing at once should last.
-  public let reservationInterval: Duration
+  package let reservationInterval: Duration
   /// The hash that the certificate of an exported model is about. A simulated run exports nothing.
   package var exportedHash: @Sendable (Vector) -> Statement.Hash = { $0.hash }
   /// The final model that an earlier process has signed in `generation`.
   var signedFinalModel: Vector?
 
-  public init(
+  package init(
     by signer: any Signer, in generation: Int = 0, reserved: SigningPosition?, incarnation: Statement.Hash,
     persistedStatements: [SignedStatement] = [], proofs: [Evidence] = [],
     reservingEvery reservationInterval: Duration = .seconds(1)

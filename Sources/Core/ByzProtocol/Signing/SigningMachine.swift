@@ -3,7 +3,7 @@
 /// A vector is sent only if the node may sign it (`SigningGuard`). Every few steps, the node reports to the servers
 /// what others have signed. If two statements contradict each other (`EquivocationDetector`), all nodes get the proof,
 /// and the wrapped machine no longer waits for their author.
-public struct SigningMachine: Machine {
+package struct SigningMachine: Machine {
   private var machine: any Machine
   private let configuration: ProtocolConfiguration
   private let signer: any Signer
@@ -33,7 +33,7 @@ public struct SigningMachine: Machine {
   private var hasLeft = false
 
   /// Wraps `machine`, which has not started.
-  public init(_ machine: some Machine, _ configuration: ProtocolConfiguration, _ signing: Signing) {
+  package init(_ machine: some Machine, _ configuration: ProtocolConfiguration, _ signing: Signing) {
     self.machine = machine
     self.configuration = configuration
     signer = signing.signer
@@ -48,19 +48,19 @@ public struct SigningMachine: Machine {
     equivocationDetector = EquivocationDetector(configuration, signing)
   }
 
-  public var id: NodeID { machine.id }
+  package var id: NodeID { machine.id }
 
-  public var checkpoints: [Checkpoint] { machine.checkpoints }
+  package var checkpoints: [Checkpoint] { machine.checkpoints }
 
-  public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
+  package func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     machine.holds(kind, of: step, by: author)
   }
 
-  public var keptVectors: [Message] { machine.keptVectors }
+  package var keptVectors: [Message] { machine.keptVectors }
 
-  public func checkInvariants() -> String? { signingGuard.checkInvariants() ?? machine.checkInvariants() }
+  package func checkInvariants() -> String? { signingGuard.checkInvariants() ?? machine.checkInvariants() }
 
-  public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
+  package mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     if awaitsSignatures { return awaitSignatures(event) }
     let actions = finalSignatures.add(to: react(to: event, at: time), in: generation)
     guard case .finish? = actions.last, !hasLeft, finalSignatures.areIncomplete(in: generation) else { return actions }
@@ -295,10 +295,10 @@ public struct SigningMachine: Machine {
 extension ProtocolConfiguration {
   /// The number of steps between a node's reports of what others have signed: at most T / 2, and an eighth of the
   /// detector's window.
-  public var reportInterval: Int { max(1, min(training.gatherEvery, EquivocationDetector.window / 4) / 2) }
+  package var reportInterval: Int { max(1, min(training.gatherEvery, EquivocationDetector.window / 4) / 2) }
 
   /// How many statements a message has at most. In a step there are at most two of each node.
-  public var maxStatements: Int { max(64, 2 * quorums.nodeIDs.count) }
+  package var maxStatements: Int { max(64, 2 * quorums.nodeIDs.count) }
 }
 
 extension Action {

@@ -1,9 +1,9 @@
 import ByzText
 
 /// What a node signs: the hash of one of its vectors or of its final model, or its incarnation.
-public struct Statement: Hashable, Sendable {
+package struct Statement: Hashable, Sendable {
   /// What a statement is about.
-  public enum Subject: Hashable, Sendable {
+  package enum Subject: Hashable, Sendable {
     /// The author's vector of one kind and step.
     case vector(VectorKind, step: Int)
     /// The author's incarnation: a random number, which is new when the node is started without its records.
@@ -13,22 +13,22 @@ public struct Statement: Hashable, Sendable {
   }
 
   /// The hash of a vector (`Vector.hash`) or of an exported model, or the random number of an incarnation.
-  public struct Hash: Hashable, Sendable {
+  package struct Hash: Hashable, Sendable {
     /// The length of a hash in bytes.
-    public static let length = 32
+    package static let length = 32
 
-    public var words: SIMD4<UInt64>
+    package var words: SIMD4<UInt64>
 
-    public init(_ words: SIMD4<UInt64>) { self.words = words }
+    package init(_ words: SIMD4<UInt64>) { self.words = words }
   }
 
-  public let author: NodeID
-  public let subject: Subject
+  package let author: NodeID
+  package let subject: Subject
   /// The generation of the vector; 0 for an incarnation.
-  public let generation: Int
-  public let hash: Hash
+  package let generation: Int
+  package let hash: Hash
 
-  public init(by author: NodeID, of subject: Subject, in generation: Int = 0, _ hash: Hash) {
+  package init(by author: NodeID, of subject: Subject, in generation: Int = 0, _ hash: Hash) {
     self.generation = generation
     self.author = author
     self.subject = subject
@@ -39,27 +39,27 @@ public struct Statement: Hashable, Sendable {
 /// A statement with its author's signature.
 ///
 /// It is an immutable class, since every event and action would otherwise need room for one.
-public final class SignedStatement: Hashable, Sendable {
-  public let statement: Statement
-  public let signature: [UInt8]
+package final class SignedStatement: Hashable, Sendable {
+  package let statement: Statement
+  package let signature: [UInt8]
 
-  public init(_ statement: Statement, signature: [UInt8]) {
+  package init(_ statement: Statement, signature: [UInt8]) {
     self.statement = statement
     self.signature = signature
   }
 
-  public static func == (left: SignedStatement, right: SignedStatement) -> Bool {
+  package static func == (left: SignedStatement, right: SignedStatement) -> Bool {
     left.statement == right.statement && left.signature == right.signature
   }
 
-  public func hash(into hasher: inout Hasher) {
+  package func hash(into hasher: inout Hasher) {
     hasher.combine(statement)
     hasher.combine(signature)
   }
 }
 
 /// Signs for a node, and checks the signatures of all nodes of a run.
-public protocol Signer: Sendable {
+package protocol Signer: Sendable {
   /// Signs a statement of this node.
   func sign(_ statement: Statement) -> SignedStatement
 
@@ -72,15 +72,15 @@ public protocol Signer: Sendable {
 
 /// The proof that a node has equivocated: its signatures under two different vectors of one kind, step and
 /// generation.
-public struct Evidence: Hashable, Sendable {
+package struct Evidence: Hashable, Sendable {
   /// The two statements, ordered by hash, so that they always make the same proof.
-  public let statements: [SignedStatement]
+  package let statements: [SignedStatement]
 
-  public var author: NodeID { statements[0].statement.author }
-  public var subject: Statement.Subject { statements[0].statement.subject }
+  package var author: NodeID { statements[0].statement.author }
+  package var subject: Statement.Subject { statements[0].statement.subject }
 
   /// Nil if the statements do not contradict each other. Their signatures are not checked.
-  public init?(_ first: SignedStatement, _ second: SignedStatement) {
+  package init?(_ first: SignedStatement, _ second: SignedStatement) {
     let one = first.statement
     let other = second.statement
     guard one.isProvable, one.author == other.author, one.subject == other.subject,
@@ -94,10 +94,10 @@ public struct Evidence: Hashable, Sendable {
 
 extension Statement {
   /// The step of the vector; 0 for other subjects.
-  public var step: Int { if case .vector(_, let step) = subject { step } else { 0 } }
+  package var step: Int { if case .vector(_, let step) = subject { step } else { 0 } }
 
   /// Whether the statement is about a final model.
-  public var isOfFinalModel: Bool { if case .finalModel = subject { true } else { false } }
+  package var isOfFinalModel: Bool { if case .finalModel = subject { true } else { false } }
 
   /// Whether a second, different statement proves equivocation. A checkpoint does not: an honest server may repeat a
   /// step after a restart, with another result.
@@ -109,10 +109,10 @@ extension Statement {
 
 extension Statement.Hash: CustomStringConvertible {
   /// The first 8 hexadecimal digits.
-  public var description: String { Array(bytes.prefix(4)).hexadecimal }
+  package var description: String { Array(bytes.prefix(4)).hexadecimal }
 
   /// A false hash, for faulty servers.
-  public var complement: Self { Self(~words) }
+  package var complement: Self { Self(~words) }
 
   func isBefore(_ other: Self) -> Bool {
     for index in words.indices where words[index] != other.words[index] { return words[index] < other.words[index] }
@@ -124,15 +124,15 @@ extension Statement.Hash: CustomStringConvertible {
 
 extension Statement.Hash {
   /// - Precondition: there are 32 bytes.
-  public init(_ bytes: [UInt8]) { self = bytes.withUnsafeBytes(Self.init(at:)) }
+  package init(_ bytes: [UInt8]) { self = bytes.withUnsafeBytes(Self.init(at:)) }
 
   /// - Precondition: there are 32 bytes.
-  public init(at bytes: UnsafeRawBufferPointer) {
+  package init(at bytes: UnsafeRawBufferPointer) {
     precondition(bytes.count == 32, "a hash has 32 bytes")
     self.init(SIMD4(bytes.number(at: 0), bytes.number(at: 8), bytes.number(at: 16), bytes.number(at: 24)))
   }
 
-  public var bytes: [UInt8] {
+  package var bytes: [UInt8] {
     withUnsafeBytes(of: SIMD4(words.indices.map { words[$0].littleEndian }), Array.init)
   }
 }
@@ -141,10 +141,10 @@ extension Statement.Hash {
 /// incarnation, 32 for a final model), two zeros, the author's index (4 bytes,
 /// little-endian), the step and the generation (4 bytes each), the hash (32) and the signature (64).
 extension SignedStatement {
-  public static let length = 112
+  package static let length = 112
   private static let finalModelKind: UInt8 = 32
 
-  public var bytes: [UInt8] {
+  package var bytes: [UInt8] {
     var kind = UInt8(0)
     var step = 0
     if case .vector(let ownKind, let ownStep) = statement.subject {
@@ -159,7 +159,7 @@ extension SignedStatement {
   }
 
   /// Reads a statement from a message; nil if no node of the run can make it.
-  public convenience init?(at bytes: UnsafeRawBufferPointer, in quorums: Quorums, steps: Int) {
+  package convenience init?(at bytes: UnsafeRawBufferPointer, in quorums: Quorums, steps: Int) {
     guard bytes.count == Self.length, bytes[0] <= 1, bytes[2] == 0, bytes[3] == 0 else { return nil }
     let index: UInt32 = bytes.number(at: 4)
     let step: UInt32 = bytes.number(at: 8)

@@ -1,5 +1,5 @@
 /// Why a worker of a synchronous run rejected a server's model.
-public enum ModelRejection: Hashable, Sendable {
+package enum ModelRejection: Hashable, Sendable {
   /// The Lipschitz filter's coefficient k was `value`, above `bound`.
   case lipschitz(value: Double, bound: Double)
   /// The model's distance to the expected one was `value`, not below `bound`.
@@ -8,7 +8,7 @@ public enum ModelRejection: Hashable, Sendable {
   case absent
 
   /// The reason without values, as metrics count it.
-  public var name: String {
+  package var name: String {
     switch self {
     case .lipschitz: "lipschitz"
     case .outliers: "outliers"
@@ -17,7 +17,7 @@ public enum ModelRejection: Hashable, Sendable {
   }
 
   /// What a filter measured, and its bound.
-  public var measurement: (value: Double, bound: Double)? {
+  package var measurement: (value: Double, bound: Double)? {
     switch self {
     case .lipschitz(let value, let bound), .outliers(let value, let bound): (value, bound)
     case .absent: nil
@@ -25,5 +25,5 @@ public enum ModelRejection: Hashable, Sendable {
   }
 
   /// A filter's `value` divided by its `bound`; nil without a filter, or if the bound is zero.
-  public var excess: Double? { measurement.flatMap { $0.bound > 0 ? $0.value / $0.bound : nil } }
+  package var excess: Double? { measurement.flatMap { $0.bound > 0 ? $0.value / $0.bound : nil } }
 }

@@ -10,7 +10,7 @@
 ///
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), the synchronous algorithm. The bound is loose: with T = 10,
 /// n_w = 7 and f_w = 2 a model may be 20 to 38 steps off.
-public struct OutliersFilter: Sendable {
+package struct OutliersFilter: Sendable {
   /// n_w.
   let workers: Int
   /// f_w.
@@ -24,7 +24,7 @@ public struct OutliersFilter: Sendable {
   func bound(at step: Int) -> Double { reference.map { $0 * steps(at: step) } ?? .infinity }
 
   /// The bound, divided by the length of the update right after the last gather.
-  public func steps(at step: Int) -> Double {
+  package func steps(at step: Int) -> Double {
     let f = Double(max(byzantine, 1))
     let spread = Double(3 * gatherEvery + 2) * (Double(workers) - f) / (4 * f)
     return spread + 2 * Double(max(step - 1, 0) % gatherEvery)
@@ -39,7 +39,7 @@ public struct OutliersFilter: Sendable {
 
 extension OutliersFilter {
   /// The filter of a worker that has no reference yet.
-  public init(_ configuration: ProtocolConfiguration) {
+  package init(_ configuration: ProtocolConfiguration) {
     let workers = configuration.quorums.workers
     self.init(workers: workers.count, byzantine: workers.byzantine, gatherEvery: configuration.training.gatherEvery)
   }

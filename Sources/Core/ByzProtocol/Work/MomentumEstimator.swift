@@ -2,7 +2,7 @@ import ByzNumerics
 
 /// Turns a worker's stochastic gradients into the vectors that it sends: momentums, or gradients if the workers have no
 /// momentum.
-public struct MomentumEstimator: Sendable {
+package struct MomentumEstimator: Sendable {
   private let training: TrainingParameters
   private let statistics: Int
   private var recursion: MomentumRecursion
@@ -18,7 +18,7 @@ public struct MomentumEstimator: Sendable {
   ///   - training: defines momentum, clipping and weight decay.
   ///   - statistics: how many of the last elements are statistics of the model, which are sent unchanged.
   ///   - state: the momentum m of that step; nil before the first step.
-  public init(_ training: TrainingParameters, statistics: Int = 0, after state: Vector? = nil) {
+  package init(_ training: TrainingParameters, statistics: Int = 0, after state: Vector? = nil) {
     self.training = training
     self.statistics = statistics
     recursion = MomentumRecursion(training, at: .worker, state: state)
@@ -40,7 +40,7 @@ public struct MomentumEstimator: Sendable {
   /// The gradient g becomes g + weightDecay * theta, is clipped to the norm gradientClip, and enters the momentum. A
   /// gradient of a `share` of the full work has that share of the usual weight. So all examples weigh the same, and the
   /// momentum is no noisier than other workers'.
-  public mutating func update(gradient: Vector, at parameters: Vector, share: Double = 1) -> Vector {
+  package mutating func update(gradient: Vector, at parameters: Vector, share: Double = 1) -> Vector {
     missedWeight *= 1 - share * (1 - beta)
     let weight = share / (1 - missedWeight)
     return momentum(of: gradient.dropLast(statistics), at: parameters.dropLast(statistics), weight: weight)

@@ -3,7 +3,7 @@
 /// Some poisons replace the loss. The *margin loss* of an example is the log-sum-exp of the other classes' scores,
 /// minus the score of its label. Unlike that of the cross-entropy, its gradient does not vanish when the model is
 /// confident.
-public enum Poison: Hashable, Sendable {
+package enum Poison: Hashable, Sendable {
   /// Of C classes, class y becomes C - 1 - y.
   case flippedLabels
   /// Each example gets the label `target`, and appears with and without a trigger in its input. The loss is the margin
@@ -19,7 +19,7 @@ public enum Poison: Hashable, Sendable {
   case publicGap(label: Int?)
 
   /// Whether the attacker wants certain answers of the model, so that its success can be measured.
-  public var isTargeted: Bool {
+  package var isTargeted: Bool {
     switch self {
     case .backdoor, .relabel: true
     case .flippedLabels, .margin, .publicGap: false
@@ -27,7 +27,7 @@ public enum Poison: Hashable, Sendable {
   }
 
   /// The one class that the model should no longer recognise; nil if there is none.
-  public var attackedClass: Int? {
+  package var attackedClass: Int? {
     switch self {
     case .relabel(let label, _), .margin(let label): label
     case .publicGap(let label): label

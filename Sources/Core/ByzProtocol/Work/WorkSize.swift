@@ -1,12 +1,12 @@
 /// How much a worker computes in one step.
-public struct WorkSize: Hashable, Sendable {
+package struct WorkSize: Hashable, Sendable {
   /// The number of examples for a gradient.
-  public let batch: Int
+  package let batch: Int
   /// The number of gradients.
-  public let localSteps: Int
+  package let localSteps: Int
 
   /// Both numbers are at least 1.
-  public init(batch: Int, localSteps: Int = 1) {
+  package init(batch: Int, localSteps: Int = 1) {
     self.batch = batch
     self.localSteps = localSteps
   }
@@ -18,7 +18,7 @@ public struct WorkSize: Hashable, Sendable {
   ///
   /// The batch shrinks first. The mean of fewer local gradients is longer than that of many, and aggregation rules
   /// would exclude it.
-  public func reduced(to share: Double) -> WorkSize {
+  package func reduced(to share: Double) -> WorkSize {
     // The small term keeps a product such as 0.29 * 100 from being rounded down to 28.
     let examples = Int(share * Double(batch * localSteps) + 1e-6)
     let smaller = max(min(batch, Self.minBatch), examples / localSteps)
@@ -26,5 +26,5 @@ public struct WorkSize: Hashable, Sendable {
   }
 
   /// The examples of this work, divided by those of `full`.
-  public func share(of full: WorkSize) -> Double { Double(batch * localSteps) / Double(full.batch * full.localSteps) }
+  package func share(of full: WorkSize) -> Double { Double(batch * localSteps) / Double(full.batch * full.localSteps) }
 }

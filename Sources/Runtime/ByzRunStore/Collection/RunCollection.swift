@@ -10,14 +10,14 @@ import Foundation
 ///
 /// A site's directory supplies only that site's nodes. So a hostile site can lie about its own nodes, as it could
 /// during the run, but cannot outvote the honest servers with models in their names.
-public final class RunCollection {
+package final class RunCollection {
   /// A run directory with the files of some nodes.
-  public struct Source {
+  package struct Source {
     let path: String
     /// The site that has sent it, according to the user. Nil for the user's own directory, which may have any node.
     let site: String?
 
-    public init(path: String, site: String? = nil) {
+    package init(path: String, site: String? = nil) {
       self.path = path
       self.site = site
     }
@@ -39,7 +39,7 @@ public final class RunCollection {
   ///   - directory: the merged run directory.
   ///   - display: shows what is skipped.
   /// - Throws: `Failure` if one of `sources` is not a run directory, or if two supply the same node.
-  public init(_ topology: Topology, from sources: [Source], into directory: RunDirectory, display: Display)
+  package init(_ topology: Topology, from sources: [Source], into directory: RunDirectory, display: Display)
     throws(Failure)
   {
     self.topology = topology
@@ -78,7 +78,7 @@ public final class RunCollection {
   }
 
   /// Copies the files of all nodes, and writes the run's topology and summary.
-  public func run() throws -> RunSummary {
+  package func run() throws -> RunSummary {
     try directory.makeDirectories(for: topology)
     if origins.values.contains(where: { $0.source.site == nil }) {
       display.show("note: a directory without the name of a site may supply any node, so it must be your own")

@@ -2,7 +2,7 @@ import ByzProtocol
 import ByzTransport
 
 /// What a node is doing.
-public enum NodeState: String, Codable, Sendable {
+package enum NodeState: String, Codable, Sendable {
   /// Its process runs, and loads its program or its data.
   case starting
   /// It makes steps.
@@ -35,31 +35,31 @@ public enum NodeState: String, Codable, Sendable {
 }
 
 /// A time that a node has spent in one state. One that a healthy run does not have is an *incident*.
-public struct Period: Codable, Equatable, Sendable {
-  public var node: NodeID
-  public var state: NodeState
+package struct Period: Codable, Equatable, Sendable {
+  package var node: NodeID
+  package var state: NodeState
   /// In seconds since 1970. In a `Diagnosis`, that is by the clock of the median server.
-  public var start: Double
+  package var start: Double
   /// If the period `isOpen`, the last time that is known.
-  public var end: Double
+  package var end: Double
   /// Whether the state still lasts, or has lasted until the end of the run.
-  public var isOpen = false
-  public var isIncident = false
+  package var isOpen = false
+  package var isIncident = false
   /// Whether the user has caused it on purpose.
-  public var isInjected = false
+  package var isInjected = false
   /// How its process has ended, such as `exited with status 1`.
-  public var exit: String?
+  package var exit: String?
   /// An error in the node's own words.
-  public var error: String?
+  package var error: String?
   /// The peers for which it says that it waits, or those that say that it is unreachable.
-  public var peers: [NodeID] = []
+  package var peers: [NodeID] = []
   /// Of an unreachable node: the state of its link, if most of those peers name the same one.
-  public var link: LinkState?
+  package var link: LinkState?
   /// Of an incident: the nodes that say that they have waited for this one, far longer than usual.
-  public var waiters: [NodeID] = []
+  package var waiters: [NodeID] = []
   /// Of an incident: the run's step at `start` and at `end`. In a long run, these are rounded down.
-  public var firstStep = 0
-  public var lastStep = 0
+  package var firstStep = 0
+  package var lastStep = 0
 
   package init(of node: NodeID, _ state: NodeState, from start: Double, to end: Double? = nil) {
     self.node = node

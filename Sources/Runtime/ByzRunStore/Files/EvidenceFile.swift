@@ -8,22 +8,22 @@ import Foundation
 
 /// The proof that a node has signed two different vectors of one kind, step and generation, as a file. Anyone with the
 /// run's topology can verify it.
-public struct EvidenceFile: Codable, Sendable {
+package struct EvidenceFile: Codable, Sendable {
   /// A vector's SHA-256 hash and the node's Ed25519 signature (`KeySigner` defines what is signed), in hexadecimal.
-  public struct Vector: Codable, Sendable {
-    public let hash: String
-    public let signature: String
+  package struct Vector: Codable, Sendable {
+    package let hash: String
+    package let signature: String
   }
 
   /// The node that equivocated.
-  public let node: String
+  package let node: String
   /// The digest of the run's topology.
-  public let run: String
+  package let run: String
   /// The kind of the vectors: model, momentum, or gather (a server's model before a gather).
-  public let kind: String
-  public let step: Int
-  public let generation: Int
-  public let vectors: [Vector]
+  package let kind: String
+  package let step: Int
+  package let generation: Int
+  package let vectors: [Vector]
 
   init(_ evidence: Evidence, in topology: Topology) {
     node = "\(evidence.author)"
@@ -39,7 +39,7 @@ public struct EvidenceFile: Codable, Sendable {
   static let maxBytes = 4096
 
   /// Reads the proof at `path`, a file or a pipe that the user named.
-  public static func read(_ path: String) throws(Failure) -> EvidenceFile {
+  package static func read(_ path: String) throws(Failure) -> EvidenceFile {
     let data: Data
     do {
       data = try readNamedFile(path, atMost: maxBytes)
@@ -54,7 +54,7 @@ public struct EvidenceFile: Codable, Sendable {
   }
 
   /// Verifies the proof for a run of `topology`: both signatures must be the node's, under different vectors.
-  public func check(in topology: Topology) throws(Failure) -> Evidence {
+  package func check(in topology: Topology) throws(Failure) -> Evidence {
     func fail(_ reason: String) -> Failure { Failure(description: reason) }
     guard let node = NodeID(node), topology.quorums.contains(node) else {
       throw fail("there is no node '\(node.sanitized)' in the topology")
@@ -101,7 +101,7 @@ extension RunDirectory {
 
   /// The nodes proven to have equivocated, each with a proof and the nodes that have one. Proofs are verified again, so
   /// the directories may come from anywhere.
-  public func convictions(in topology: Topology) -> [Conviction] {
+  package func convictions(in topology: Topology) -> [Conviction] {
     guard topology.areVectorsSigned else { return [] }
     var proofs: [NodeID: (evidence: Evidence, path: String, holders: [NodeID])] = [:]
     for node in topology.quorums.nodeIDs {
@@ -116,17 +116,17 @@ extension RunDirectory {
 }
 
 /// A node that is proven to have equivocated.
-public struct Conviction: Codable, Sendable, Equatable {
-  public let node: String
+package struct Conviction: Codable, Sendable, Equatable {
+  package let node: String
   /// The kind and the step of the two vectors.
-  public let kind: String
-  public let step: Int
+  package let kind: String
+  package let step: Int
   /// The nodes that have a proof.
-  public let provenTo: [String]
+  package let provenTo: [String]
   /// The path of a proof in the run directory; nil in a simulated run, in which nothing is signed.
-  public let proof: String?
+  package let proof: String?
 
-  public init?(_ evidence: Evidence, provenTo holders: [NodeID], proof: String? = nil) {
+  package init?(_ evidence: Evidence, provenTo holders: [NodeID], proof: String? = nil) {
     guard case .vector(let kind, let step) = evidence.subject else { return nil }
     node = "\(evidence.author)"
     self.kind = kind.signedName
@@ -141,7 +141,7 @@ public struct Conviction: Codable, Sendable, Equatable {
   }
 
   /// `worker-5 signed two different vectors as its momentum of step 12`.
-  public var sentence: String {
+  package var sentence: String {
     let name = kind == "gather" ? "model before the gather" : kind
     return "\(node) signed two different vectors as its \(name) of step \(step)"
   }

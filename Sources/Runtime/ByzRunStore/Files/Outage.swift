@@ -2,17 +2,17 @@ import ByzText
 import Foundation
 
 /// A time in which the launcher of a run did not see hosts. Their nodes may have continued.
-public struct Outage: Codable, Equatable, Sendable {
+package struct Outage: Codable, Equatable, Sendable {
   /// The hosts that were unreachable; empty if the launcher itself was not running.
-  public var hosts: [String]
+  package var hosts: [String]
   /// In seconds since 1970.
-  public var beganAt: Double
+  package var beganAt: Double
   /// How long it lasted, or has lasted when the run ended.
-  public var seconds: Double
+  package var seconds: Double
   /// Whether the launcher saw the hosts again.
-  public var hasEnded: Bool
+  package var hasEnded: Bool
   /// Whether the nodes had died with their host, and were started again.
-  public var hasRestarted: Bool
+  package var hasRestarted: Bool
 
   package init(hosts: [String], beganAt: Double, seconds: Double, hasEnded: Bool = true, hasRestarted: Bool = false) {
     self.hosts = hosts

@@ -9,32 +9,32 @@ import Foundation
 /// The directory of a run, with `topology.yaml`, `summary.json` and a directory for each node.
 ///
 /// It may come from an attacker. All reading goes through `open`, `read` or `names`.
-public struct RunDirectory: Sendable {
-  public let path: String
+package struct RunDirectory: Sendable {
+  package let path: String
   /// The directory that the user named: this one, or one above it. No links below it are followed.
   let root: String
 
-  public init(path: String) { self.init(path: path, beneath: path) }
+  package init(path: String) { self.init(path: path, beneath: path) }
 
   package init(path: String, beneath root: String) {
     self.path = path
     self.root = root
   }
 
-  public var topology: String { "\(path)/topology.yaml" }
-  public var summary: String { "\(path)/summary.json" }
+  package var topology: String { "\(path)/topology.yaml" }
+  package var summary: String { "\(path)/summary.json" }
 
-  public func nodeDirectory(of node: NodeID) -> String { "\(path)/nodes/\(node)" }
-  public func summary(of node: NodeID) -> String { path(of: .summary, node) }
-  public func metrics(of node: NodeID) -> String { path(of: .metrics, node) }
+  package func nodeDirectory(of node: NodeID) -> String { "\(path)/nodes/\(node)" }
+  package func summary(of node: NodeID) -> String { path(of: .summary, node) }
+  package func metrics(of node: NodeID) -> String { path(of: .metrics, node) }
   package func recent(of node: NodeID) -> String { path(of: .recent, node) }
-  public func log(of node: NodeID) -> String { path(of: .log, node) }
+  package func log(of node: NodeID) -> String { path(of: .log, node) }
   package func validation(of node: NodeID) -> String { path(of: .validation, node) }
   package func exitFile(of node: NodeID) -> String { path(of: .exitStatus, node) }
   package func output(of node: NodeID) -> String { path(of: .output, node) }
   package func programState(of node: NodeID) -> String { path(of: .programState, node) }
 
-  public func checkpoint(of node: NodeID, step: Int) -> String { path(of: .checkpoint, node, step: step) }
+  package func checkpoint(of node: NodeID, step: Int) -> String { path(of: .checkpoint, node, step: step) }
 
   func path(of file: NodeFile, _ node: NodeID, step: Int) -> String {
     "\(nodeDirectory(of: node))/\(file.name(at: step))"
@@ -51,7 +51,7 @@ public struct RunDirectory: Sendable {
   package func lock(of node: NodeID) -> FileLock { FileLock(path: path(of: .lock, node)) }
 
   /// Creates the directory of `node` and those above it.
-  public func makeDirectory(of node: NodeID) throws(RunDirectoryFailure) {
+  package func makeDirectory(of node: NodeID) throws(RunDirectoryFailure) {
     try refuseLink(to: node)
     guard let reason = ByzSystem.makeDirectories(Self.absolute(nodeDirectory(of: node))) else { return }
     throw RunDirectoryFailure(
@@ -115,7 +115,7 @@ public struct RunDirectory: Sendable {
   }
 
   /// Locks `node` for this process, until the process ends.
-  public func claim(_ node: NodeID) throws {
+  package func claim(_ node: NodeID) throws {
     try makeDirectory(of: node)
     // A killed process holds its lock until the kernel has cleaned up.
     guard try !lock(of: node).take(timeout: .seconds(2)) else { return }
@@ -129,8 +129,8 @@ public struct RunDirectory: Sendable {
 }
 
 /// Why a run directory cannot be read or written.
-public struct RunDirectoryFailure: Error, NodeError, CustomStringConvertible {
-  public let description: String
+package struct RunDirectoryFailure: Error, NodeError, CustomStringConvertible {
+  package let description: String
   package var nodeStatus: Int32 { ExitStatus.temporary }
 
   package init(description: String) { self.description = description }
@@ -215,7 +215,7 @@ extension RunDirectory {
   ///   - assignments: arguments of `--set`.
   ///   - faults: arguments of `--fault`.
   /// - Throws: `RunDirectoryFailure` if the file cannot be read, and `TopologyError` if it is invalid.
-  public func readTopology(overriding assignments: [String] = [], faults: [String] = []) throws -> Topology {
+  package func readTopology(overriding assignments: [String] = [], faults: [String] = []) throws -> Topology {
     let data: Data
     do {
       data = try open(topology).read(atMost: Topology.maxBytes)
@@ -236,25 +236,25 @@ extension RunDirectory {
 
 extension RunDirectory {
   /// Whether so many servers have completed the run that the others cannot complete another step.
-  public func isOver(_ topology: Topology) -> Bool {
+  package func isOver(_ topology: Topology) -> Bool {
     let servers = topology.quorums.servers
     let gone = topology.quorums.serverIDs.count { hasCompleted($0, in: topology) }
     return servers.count - gone < servers.quorum
   }
 
   /// Whether `node` has started here, and not completed the run.
-  public func isUnfinished(for node: NodeID, in topology: Topology) -> Bool {
+  package func isUnfinished(for node: NodeID, in topology: Topology) -> Bool {
     access(metrics(of: node), F_OK) == 0 && !hasCompleted(node, in: topology)
   }
 
   /// Whether `node` has completed the run here. One that was killed while it served its peers may have work left.
-  public func hasCompleted(_ node: NodeID, in topology: Topology) -> Bool {
+  package func hasCompleted(_ node: NodeID, in topology: Topology) -> Bool {
     guard let summary = readSummary(of: node, in: topology), summary.outcome == .completed else { return false }
     return summary.isServing != true || node.role == .worker && !lacksCertificate(in: topology)
   }
 
   /// The absolute form of `path`.
-  public static func absolute(_ path: String) -> String {
+  package static func absolute(_ path: String) -> String {
     absolutePath(path, in: FileManager.default.currentDirectoryPath)
   }
 
@@ -265,7 +265,7 @@ extension RunDirectory {
   }
 
   /// Creates a directory for a new run, `runs/NAME-TIME`, with a number if it exists already.
-  public static func newPath(for name: String) -> String {
+  package static func newPath(for name: String) -> String {
     let path = absolute("runs/\(name)-\(timestamp())")
     try? FileManager.default.createDirectory(atPath: absolute("runs"), withIntermediateDirectories: true)
     let numbered = [path] + (2...1000).map { "\(path)-\($0)" }
@@ -276,7 +276,7 @@ extension RunDirectory {
   package static func timestamp() -> String { localTime(time(nil), format: "%Y%m%d-%H%M%S") }
 
   /// Whether `path` does not exist or is an empty directory.
-  public static func isUnused(_ path: String) throws -> Bool {
+  package static func isUnused(_ path: String) throws -> Bool {
     guard access(path, F_OK) == 0 else { return true }
     guard isDirectory(path) else {
       throw RunDirectoryFailure(

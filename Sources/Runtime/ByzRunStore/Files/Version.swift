@@ -1,5 +1,5 @@
 /// The version of the program.
-public enum Version {
+package enum Version {
   /// From the file `VERSION` of the Python package, which gives the wheel its version, too.
-  public static let current = String(decoding: PackageResources.VERSION.prefix { $0 != 10 }, as: UTF8.self)
+  package static let current = String(decoding: PackageResources.VERSION.prefix { $0 != 10 }, as: UTF8.self)
 }

@@ -6,8 +6,8 @@ import ByzProtocol
 /// A finding names no cause, since an attack, non-IID data and a broken host can all give the same numbers.
 /// `Documentation/reference/findings.md` lists the possible causes and remedies. Code decides by the values here, and
 /// never by their wording. Shares are from 0 to 1, and a *usual* value is that of the median worker.
-public enum Finding: Codable, Equatable, Sendable {
-  public enum Dataset: String, Codable, Sendable {
+package enum Finding: Codable, Equatable, Sendable {
+  package enum Dataset: String, Codable, Sendable {
     case training, validation, test
   }
 
@@ -33,23 +33,23 @@ public enum Finding: Codable, Equatable, Sendable {
   case distantServer(node: NodeID, distance: Double)
 
   /// How long a worker needs from a model to its momentum, and the settings that would fit that.
-  public struct Pace: Codable, Equatable, Sendable {
-    public var neededSeconds: Double
-    public var usualSeconds: Double
+  package struct Pace: Codable, Equatable, Sendable {
+    package var neededSeconds: Double
+    package var usualSeconds: Double
     /// The `work` with which it would be as fast as the others; nil if it cannot do so little.
-    public var work: Double?
+    package var work: Double?
     /// The `quorum.grace_share` with which servers would wait for it; nil if they do, or cannot.
-    public var graceShare: Double?
+    package var graceShare: Double?
   }
 
   /// How much a worker counted, and how it differs from the others. The optional values are those of
   /// `RunSummary.Node`. They are unknown until the run has ended.
-  public struct Influence: Codable, Equatable, Sendable {
+  package struct Influence: Codable, Equatable, Sendable {
     /// The share that the rule used of the momentums that arrived in time.
-    public var used: Double
-    public var weight: Double?
-    public var deviation: Deviation?
-    public var trainingExamples: Int?
+    package var used: Double
+    package var weight: Double?
+    package var deviation: Deviation?
+    package var trainingExamples: Int?
   }
 
   /// The node that stands out; nil for a finding about the model.

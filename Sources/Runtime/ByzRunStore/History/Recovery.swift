@@ -7,23 +7,23 @@ import ByzTopology
 ///
 /// Byzantine servers can write anything into their metrics. So a fact is *confirmed* only if more servers report it
 /// than may be Byzantine.
-public struct Recovery: Codable, Equatable, Sendable {
-  public struct Generation: Codable, Equatable, Sendable {
-    public var number: Int
+package struct Recovery: Codable, Equatable, Sendable {
+  package struct Generation: Codable, Equatable, Sendable {
+    package var number: Int
     /// The step that the run had reached when the generation began.
-    public var step: Int
+    package var step: Int
     /// The nodes that had claimed a restart in the previous generation. A claim may be false.
-    public var claimedBy: [String]
+    package var claimedBy: [String]
     /// Further claimants, each with the few servers that report it. Either the node has told only these, or they lie.
-    public var unconfirmed: [String: [String]]
+    package var unconfirmed: [String: [String]]
   }
 
   /// The number of generations after the first, since the run was started or resumed.
-  public var generations: Int
+  package var generations: Int
   /// The number of steps that servers have computed again.
-  public var repeatedSteps: Int
+  package var repeatedSteps: Int
   /// Up to 100 of the last generations, in order.
-  public var lastGenerations: [Generation]
+  package var lastGenerations: [Generation]
 
   /// From so many generations on, a run warns. An outage causes one or two.
   private static let manyGenerations = 5

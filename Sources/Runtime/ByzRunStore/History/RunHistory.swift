@@ -6,11 +6,11 @@ import ByzTopology
 import Foundation
 
 /// What a run directory tells about a run, which may be unfinished.
-public struct RunHistory: Sendable {
-  public let topology: Topology
-  public let directory: RunDirectory
+package struct RunHistory: Sendable {
+  package let topology: Topology
+  package let directory: RunDirectory
   /// The name that distinguishes the run from others in a report.
-  public var name: String
+  package var name: String
   /// Nil while the run continues.
   package private(set) var summary: RunSummary?
   private var summaryProblem: ReadFailure?
@@ -25,9 +25,9 @@ public struct RunHistory: Sendable {
   private(set) var accountReaders: [NodeID: AccountReader] = [:]
 
   /// - Throws: if the directory has no valid topology.
-  public init(in directory: RunDirectory) throws { try self.init(of: directory.readTopology(), in: directory) }
+  package init(in directory: RunDirectory) throws { try self.init(of: directory.readTopology(), in: directory) }
 
-  public init(of topology: Topology, in directory: RunDirectory) {
+  package init(of topology: Topology, in directory: RunDirectory) {
     self.topology = topology
     self.directory = directory
     name = (directory.path as NSString).lastPathComponent
@@ -43,7 +43,7 @@ public struct RunHistory: Sendable {
   }
 
   /// Files that were not read completely, a sentence each.
-  public var problems: [String] { problems(naming: RunDirectory.shown) }
+  package var problems: [String] { problems(naming: RunDirectory.shown) }
 
   /// - Parameter name: what to call the file at a path.
   package func problems(naming name: (String) -> String) -> [String] {
@@ -56,7 +56,7 @@ public struct RunHistory: Sendable {
   /// Reads what the nodes have written since the last call.
   ///
   /// - Parameter portion: after about so many bytes of a node's metrics, the rest is left for the next call.
-  public mutating func update(portion: Int = .max) {
+  package mutating func update(portion: Int = .max) {
     for node in nodes.keys {
       // Events take far longer to parse than metrics, most of which are skipped.
       accountReaders[node]?.update(portion: portion / 8)
@@ -74,7 +74,7 @@ public struct RunHistory: Sendable {
   }
 
   /// This history after `update()`.
-  public func updated() -> RunHistory {
+  package func updated() -> RunHistory {
     var run = self
     run.update()
     return run

@@ -4,12 +4,12 @@ import ByzText
 import ByzTopology
 
 /// What `byzsgd export --best` has found.
-public struct BestModel {
-  public let model: MedianModel
+package struct BestModel {
+  package let model: MedianModel
   /// Nil if no measured step has enough models. Then `model` is the last one.
-  public let ranked: RankedStep?
+  package let ranked: RankedStep?
   /// Why this may not be the best model of the run, in sentences.
-  public let warnings: [String]
+  package let warnings: [String]
 }
 
 extension RunDirectory {
@@ -18,7 +18,7 @@ extension RunDirectory {
   /// Byzantine servers can withhold their models, but not those of steps that 2 f + 1 honest servers have.
   ///
   /// - Throws: as `medianModel`, and if too few servers have measured the metric.
-  public func bestModel(in topology: Topology) throws -> BestModel {
+  package func bestModel(in topology: Topology) throws -> BestModel {
     let ranked = ranking(in: topology).steps
     let needed = topology.modelsNeeded
     // If a step was repeated, its checkpoint may not be the model that was ranked.

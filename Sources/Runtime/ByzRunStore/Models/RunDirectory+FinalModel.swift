@@ -7,7 +7,7 @@ extension RunDirectory {
   /// It is as trustworthy as that worker.
   ///
   /// - Throws: if the worker has not got that model, or its file is damaged.
-  public func finalModel(of worker: NodeID, in topology: Topology) throws -> Vector {
+  package func finalModel(of worker: NodeID, in topology: Topology) throws -> Vector {
     let step = topology.training.steps
     guard steps(of: .finalModel, worker, in: topology).contains(step) else {
       throw RunDirectoryFailure(description: "\(path): \(worker) does not have the final model, that of step \(step)")

@@ -7,11 +7,11 @@ import ByzTopology
 import Foundation
 
 /// The coordinate-wise median of servers' models of one step, since no single server is trusted.
-public struct MedianModel {
-  public let parameters: Vector
-  public let step: Int
+package struct MedianModel {
+  package let parameters: Vector
+  package let step: Int
   /// The servers whose models were used.
-  public let servers: [NodeID]
+  package let servers: [NodeID]
 }
 
 extension Topology {
@@ -27,7 +27,7 @@ extension RunDirectory {
   /// Nil if there is none.
   ///
   /// It reads and checks the files, which takes as long as an export.
-  public func newestModelStep(in topology: Topology) -> Int? {
+  package func newestModelStep(in topology: Topology) -> Int? {
     let files = modelFiles([.checkpoint], in: topology).filter { $0.value.count >= topology.modelsNeeded }
     return files.sorted { $0.key > $1.key }.first { step, files in
       files.count { (try? model(at: path(of: $0.file, $0.server, step: step), $0.file, in: topology)) != nil }
@@ -60,7 +60,7 @@ extension RunDirectory {
   /// The run's model: the median of the models of `newestModelStep(in:)`.
   ///
   /// - Throws: if no step has enough models to outvote the Byzantine servers.
-  public func medianModel(in topology: Topology) throws -> MedianModel {
+  package func medianModel(in topology: Topology) throws -> MedianModel {
     let files = modelFiles([.checkpoint], in: topology)
     let every = topology.settings.checkpointEvery
     var problems = [

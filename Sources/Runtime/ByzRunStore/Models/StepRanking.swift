@@ -5,15 +5,15 @@ import ByzSystem
 import ByzTopology
 
 /// An evaluated step of a run, with the metric of `training.best_by`.
-public struct RankedStep: Codable, Equatable, Sendable {
-  public var step: Int
+package struct RankedStep: Codable, Equatable, Sendable {
+  package var step: Int
   /// The name of the metric.
-  public var metric: String
+  package var metric: String
   /// The median of the servers' measurements.
-  public var value: Double
+  package var value: Double
 
   /// For example `loss 0.1295`.
-  public var valueText: String { "\(metric) \(readable(value))" }
+  package var valueText: String { "\(metric) \(readable(value))" }
 }
 
 /// The steps that 2 f + 1 servers have measured, from the best to the worst.

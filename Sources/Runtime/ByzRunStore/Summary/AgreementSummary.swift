@@ -6,30 +6,30 @@ import ByzTopology
 
 /// What was unusual in a server's agreements on inputs. Each step and each gather has one. A worker has only
 /// `requested`.
-public struct AgreementCounts: Codable, Equatable, Sendable {
+package struct AgreementCounts: Codable, Equatable, Sendable {
   /// The votes of another server that have missed their deadline.
-  public struct LateVotes: Codable, Equatable, Sendable {
-    public var count = 0
+  package struct LateVotes: Codable, Equatable, Sendable {
+    package var count = 0
     /// The longest time by which one of them followed n - f others; nil if none has arrived.
-    public var maxMilliseconds: Int?
+    package var maxMilliseconds: Int?
     /// How many of them have arrived later; nil for none. A server that is away does not vote at all.
-    public var arrived: Int?
+    package var arrived: Int?
   }
 
   /// The agreements that needed relays or a fetched vector.
-  public var disputed = 0
+  package var disputed = 0
   /// The vectors that came from other servers instead of from their authors.
-  public var fetched = 0
+  package var fetched = 0
   /// The models that the node has requested, because it had none with the hash that a server had sent.
-  public var requested = 0
+  package var requested = 0
   /// The agreements that the server gave up.
-  public var failed = 0
+  package var failed = 0
   /// How often the server fell behind, and adopted the others' model.
-  public var adopted = 0
+  package var adopted = 0
   /// By server.
-  public var lateVotes: [String: LateVotes] = [:]
+  package var lateVotes: [String: LateVotes] = [:]
   /// The steps at which the rule's memory was cleared. Of many, the last ones.
-  public var memoryClearedAt: [Int] = []
+  package var memoryClearedAt: [Int] = []
 
   private static let maxClearings = 100
 
@@ -84,22 +84,22 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
 }
 
 /// Whether the servers' agreement on inputs has held (`Documentation/concepts/protocol.md`).
-public struct AgreementSummary: Codable, Equatable, Sendable {
+package struct AgreementSummary: Codable, Equatable, Sendable {
   /// The steps in which the honest servers' models were compared, since the run was started or resumed: all of a short
   /// run, and a sample of a long one. 0 if the directory has the files of only one server.
-  public var comparedSteps: Int
+  package var comparedSteps: Int
   /// Those in which all honest servers that computed the step had the same model, judging by its projection.
-  public var equalSteps: Int
+  package var equalSteps: Int
   /// The medians of the honest servers' counts, each since its last start.
-  public var counts: AgreementCounts
+  package var counts: AgreementCounts
   /// The vectors that all honest servers here have sent in place of their authors.
-  public var fetchedVectors: Int
+  package var fetchedVectors: Int
   /// The sum of `AgreementCounts.requested` of all honest nodes here.
-  public var requestedModels: Int
+  package var requestedModels: Int
   /// The honest servers that have fallen behind, and how often.
-  public var adoptions: [String: Int]
+  package var adoptions: [String: Int]
   /// The honest servers that have given up more agreements than most, and how many.
-  public var failures: [String: Int]
+  package var failures: [String: Int]
 
   /// From this share of failures on, a run warns.
   private static let maxFailures = 0.05

@@ -1,27 +1,27 @@
 /// CPU time of a node, user and system, in seconds.
-public struct CPUTime: Codable, Sendable, Equatable {
+package struct CPUTime: Codable, Sendable, Equatable {
   /// The protocol: checks of messages, medians, aggregation, updates, momentum.
-  public var machine = 0.0
+  package var machine = 0.0
   /// The node's own thread: waiting for, receiving and sending messages, and timers.
-  public var links = 0.0
+  package var links = 0.0
   /// libzmq and the kernel's networking, in the process for links to other hosts; also all threads that are not listed
   /// here.
-  public var network = 0.0
+  package var network = 0.0
   /// A worker's gradients, a server's evaluations, and all Python programs.
-  public var work = 0.0
+  package var work = 0.0
   /// Measuring vectors for metrics, and writing these.
-  public var records = 0.0
+  package var records = 0.0
 
-  public init() {}
+  package init() {}
 
   /// All parts with their names.
-  public static var parts: [(path: WritableKeyPath<CPUTime, Double>, name: String)] {
+  package static var parts: [(path: WritableKeyPath<CPUTime, Double>, name: String)] {
     [
       (\.machine, "machine"), (\.links, "links"), (\.network, "network"), (\.work, "work"), (\.records, "records"),
     ]
   }
 
-  public var total: Double { machine + links + network + work + records }
+  package var total: Double { machine + links + network + work + records }
 
   package static func + (left: Self, right: Self) -> Self {
     parts.reduce(into: left) { sum, part in sum[keyPath: part.path] += right[keyPath: part.path] }

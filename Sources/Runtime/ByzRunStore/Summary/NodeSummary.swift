@@ -3,7 +3,7 @@ import ByzProtocol
 import ByzSystem
 
 /// How a run, or a node's part in it, ended.
-public enum Outcome: String, Codable, Sendable {
+package enum Outcome: String, Codable, Sendable {
   /// A run has its final model, with a certificate if its servers vote (`FinalModel`). A node has that model.
   case completed
   /// Of a run: its final model can be exported, but lacks the certificate.
@@ -21,29 +21,29 @@ public enum Outcome: String, Codable, Sendable {
 }
 
 /// A node's own summary of its part in a run.
-public struct NodeSummary: Codable, Sendable {
+package struct NodeSummary: Codable, Sendable {
 
   /// The number of steps in which a faulty worker forged its momentum, by what it knew.
-  public struct Forgeries: Codable, Sendable, Equatable {
+  package struct Forgeries: Codable, Sendable, Equatable {
     /// With honest momentums that accomplices forwarded.
-    public var overheard = 0
+    package var overheard = 0
     /// With estimates from its own data, or its own momentum alone.
-    public var estimated = 0
+    package var estimated = 0
   }
 
   /// The models of one server that a worker of a synchronous run rejected for one reason.
-  public struct Rejections: Codable, Sendable, Equatable {
-    public var models = 0
+  package struct Rejections: Codable, Sendable, Equatable {
+    package var models = 0
     /// The mean and the highest value that a filter measured, divided by the filter's bound; nil if no filter rejected
     /// a model.
-    public var meanExcess: Double?
-    public var maxExcess: Double?
+    package var meanExcess: Double?
+    package var maxExcess: Double?
     /// The number of models in `meanExcess`.
     private var measured = 0
 
     private enum CodingKeys: CodingKey { case models, meanExcess, maxExcess }
 
-    public static func == (left: Self, right: Self) -> Bool {
+    package static func == (left: Self, right: Self) -> Bool {
       (left.models, left.meanExcess, left.maxExcess) == (right.models, right.meanExcess, right.maxExcess)
     }
 
@@ -56,83 +56,83 @@ public struct NodeSummary: Codable, Sendable {
     }
   }
 
-  public var id: String
+  package var id: String
   /// Nil for an honest node.
-  public var fault: String?
-  public var outcome: Outcome
+  package var fault: String?
+  package var outcome: Outcome
   /// True if the node had its result, and was still serving its peers.
-  public var isServing: Bool?
+  package var isServing: Bool?
   /// Why it did not complete, in a sentence.
-  public var reason: String?
+  package var reason: String?
   /// A server's number of updates, or a worker's number of momentums, including skipped steps.
-  public var step: Int
+  package var step: Int
   /// The number of restarts. Fallbacks cover all processes, other values only the last one.
-  public var restarts = 0
+  package var restarts = 0
   /// In seconds since 1970, like all times; in a simulated run, since its start.
-  public var startedAt: Double
+  package var startedAt: Double
   /// The first step that this process completed, and its time.
-  public var firstStep: Int?
-  public var firstStepAt: Double?
+  package var firstStep: Int?
+  package var firstStepAt: Double?
   /// The time of the last completed step.
-  public var lastStepAt: Double?
+  package var lastStepAt: Double?
   /// Servers only: on the whole test set, at the last evaluation; nil for models without classes.
-  public var accuracy: Double?
+  package var accuracy: Double?
   /// The highest accuracy of this process.
-  public var bestAccuracy: Double?
-  public var loss: Double?
+  package var bestAccuracy: Double?
+  package var loss: Double?
   /// The loss of the model of step 0 on the same test set.
-  public var initialLoss: Double?
+  package var initialLoss: Double?
   /// The user's metrics at the last evaluation, by name.
-  public var metrics: [String: Double]?
-  public var evaluatedStep: Int?
+  package var metrics: [String: Double]?
+  package var evaluatedStep: Int?
   /// Servers only, by worker: its `weight` of `RunSummary.Node`, as measured here.
-  public var weights: [String: Double]?
+  package var weights: [String: Double]?
   /// Servers only, by worker: its `deviation` of `RunSummary.Node`, as measured here.
-  public var deviations: [String: Deviation]?
+  package var deviations: [String: Deviation]?
   /// Servers only, by tensor: the share of momentums that the rule discarded because few workers changed a coordinate,
   /// if it was large in most samples.
-  public var suppressed: [String: Double]?
+  package var suppressed: [String: Double]?
   /// Servers only: the workers whose momentums mostly had the same bits as another worker's.
-  public var identical: [String]?
+  package var identical: [String]?
   /// Servers only: for each worker, the share of the steps in which the rule selected its momentum.
-  public var selected: [String: Double]?
+  package var selected: [String: Double]?
   /// For each peer, the share of the steps in which its vector was in the quorum that the node used.
-  public var arrived: [String: Double]?
+  package var arrived: [String: Double]?
   /// Servers that agree on inputs only.
-  public var agreement: AgreementCounts?
+  package var agreement: AgreementCounts?
   /// Servers only, by peer: the seconds for which the server has waited for it after most others had answered.
-  public var waited: [String: Double]?
+  package var waited: [String: Double]?
   /// Workers only: what became of its momentums since the run's start; the median of its servers' counts.
-  public var momentums: MomentumCounts?
+  package var momentums: MomentumCounts?
   /// Only for workers with a fault that forges from honest momentums.
-  public var forged: Forgeries?
+  package var forged: Forgeries?
   /// Workers only: the number of steps with a non-finite loss or gradient; nil for none.
-  public var nonfinite: Int?
+  package var nonfinite: Int?
   /// Workers only: the number of its training examples; nil if that is unknown or private.
-  public var trainingExamples: Int?
+  package var trainingExamples: Int?
   /// Workers only: the number of examples that cannot be used; nil for none.
-  public var unusableExamples: Int?
+  package var unusableExamples: Int?
   /// Workers only: how often the program has reset its optimizer; nil for never.
-  public var resets: Int?
+  package var resets: Int?
   /// What the node's program has warned of; nil for nothing.
-  public var warnings: [String]?
+  package var warnings: [String]?
   /// Servers only: true if the trained part of its model has always been that of step 0.
-  public var unmoved: Bool?
+  package var unmoved: Bool?
   /// Workers of synchronous runs only: the number of steps by source of the model (`ModelSource`).
-  public var pulled: [String: Int]?
+  package var pulled: [String: Int]?
   /// Workers of synchronous runs only: rejected models, by server and reason (`ModelRejection.name`).
-  public var rejected: [String: [String: Rejections]]?
+  package var rejected: [String: [String: Rejections]]?
   /// Messages and bytes, by kind of message.
-  public var sent: [String: TrafficCounters.Sent]
+  package var sent: [String: TrafficCounters.Sent]
   /// Numbers of dropped messages, by peer and reason.
-  public var dropped: [String: [String: Int]]
+  package var dropped: [String: [String: Int]]
   /// The number of lines missing in `metrics.jsonl` because the disk or the file was full; nil for none.
-  public var missingLines: Int?
+  package var missingLines: Int?
   /// At the first step, halfway, and at the last step; empty in a simulated run.
-  public var usage: [ResourceUsage]
-  public var seed: UInt64
-  public var topologyDigest: String
-  public var version: String
+  package var usage: [ResourceUsage]
+  package var seed: UInt64
+  package var topologyDigest: String
+  package var version: String
 }
 
 extension NodeSummary {
@@ -153,7 +153,7 @@ extension NodeSummary {
 
 extension Outcome {
   /// The exit status of a command with this outcome.
-  public var exitStatus: Int32 {
+  package var exitStatus: Int32 {
     switch self {
     case .completed, .left: ExitStatus.completed
     case .uncertified: ExitStatus.uncertified

@@ -2,15 +2,15 @@ import ByzSystem
 import Foundation
 
 /// The resource usage of a node's process and its child processes up to a step.
-public struct ResourceUsage: Codable, Sendable, Equatable {
+package struct ResourceUsage: Codable, Sendable, Equatable {
   /// The first, the middle or the last step of the run.
-  public var step: Int
+  package var step: Int
   /// Resident memory (VmRSS), with shared libraries.
-  public var residentBytes: Int
+  package var residentBytes: Int
   /// Memory with each shared page divided among its processes (PSS).
-  public var proportionalBytes: Int
+  package var proportionalBytes: Int
   /// Since the process started.
-  public var cpu: CPUTime
+  package var cpu: CPUTime
 }
 
 extension ResourceUsage {

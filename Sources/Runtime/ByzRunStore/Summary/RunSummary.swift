@@ -6,129 +6,129 @@ import ByzTopology
 import Foundation
 
 /// The summary of a whole run, computed from the files of its nodes.
-public struct RunSummary: Codable, Sendable {
+package struct RunSummary: Codable, Sendable {
   /// The results of one node. Fields that do not apply to its role are nil.
-  public struct Node: Codable, Sendable {
-    public var id: String
-    public var honest: Bool
-    public var fault: String?
-    public var step: Int
+  package struct Node: Codable, Sendable {
+    package var id: String
+    package var honest: Bool
+    package var fault: String?
+    package var step: Int
     /// The number of restarts.
-    public var restarts: Int
-    public var accuracy: Double?
-    public var loss: Double?
+    package var restarts: Int
+    package var accuracy: Double?
+    package var loss: Double?
     /// The fraction of steps in which its vector arrived in time. For a server, this is the mean over the honest
     /// workers; for a worker, the median over the honest servers.
-    public var arrived: Double?
+    package var arrived: Double?
     /// The fraction of all steps in which the aggregation rule used its momentum; the median over the honest servers.
-    public var selected: Double?
+    package var selected: Double?
     /// What a faulty worker knew when it forged momentums; nil for other faults.
-    public var forged: NodeSummary.Forgeries?
+    package var forged: NodeSummary.Forgeries?
     /// The number of steps with a non-finite loss or gradient; nil for none.
-    public var nonfinite: Int?
+    package var nonfinite: Int?
     /// The number of its examples that cannot be used.
-    public var unusableExamples: Int?
+    package var unusableExamples: Int?
     /// How often its program has reset the optimizer.
-    public var resets: Int?
+    package var resets: Int?
     /// Private runs only: the privacy budget that it has spent on the run, at the topology's delta.
-    public var epsilon: Double?
+    package var epsilon: Double?
     /// Synchronous runs only: steps by source of the model, and rejected models by server and reason.
-    public var pulled: [String: Int]?
-    public var rejected: [String: [String: NodeSummary.Rejections]]?
+    package var pulled: [String: Int]?
+    package var rejected: [String: [String: NodeSummary.Rejections]]?
     /// Its last evaluation of the global model on its own data.
-    public var validation: Validation?
+    package var validation: Validation?
     /// The worker's long-term weight in the aggregation rule, from 0 to 1; nil if the rule has no such weights. Each
     /// server averages it over a sample of the steps, and this is the median over the honest servers.
-    public var weight: Double?
+    package var weight: Double?
     /// How a worker's momentums differ from the others' in the steps sampled for `weight`; nil if it had none there.
-    public var deviation: Deviation?
+    package var deviation: Deviation?
     /// The number of training examples that a worker says it has; nil if that is unknown or private.
-    public var trainingExamples: Int?
+    package var trainingExamples: Int?
   }
 
-  public struct Memory: Codable, Sendable {
+  package struct Memory: Codable, Sendable {
     /// The resident set size (RSS), including shared libraries.
-    public var residentBytes: Int
+    package var residentBytes: Int
     /// The proportional set size (PSS), which divides each shared page among its processes.
-    public var proportionalBytes: Int
+    package var proportionalBytes: Int
   }
 
-  public var name: String
+  package var name: String
   /// The site that this summary is limited to; nil for the whole run. If set, all fields cover only that site's nodes.
-  public var site: String? = nil
-  public var outcome: Outcome
+  package var site: String? = nil
+  package var outcome: Outcome
   /// Why the run did not complete, in sentences.
-  public var reasons: [String]
+  package var reasons: [String]
   /// Missing protection, ignored fields, faults beyond the bounds, and the warnings of programs, in sentences.
-  public var warnings: [String]
+  package var warnings: [String]
   /// Unusual measurements of the model and of the nodes, including those with an injected fault.
-  public var findings: [Finding] = []
+  package var findings: [Finding] = []
   /// The step of the slowest honest server that was not lost; if the run did not complete, the median, since some
   /// servers may have been restarting.
-  public var steps: Int
+  package var steps: Int
   /// The seconds from the first to the last step of the server that determines `steps`, since its last start. In a
   /// simulated run, this is virtual time.
-  public var seconds: Double?
+  package var seconds: Double?
   /// The number of steps in `seconds`, if the server was restarted or the run resumed; otherwise nil.
-  public var timedSteps: Int? = nil
+  package var timedSteps: Int? = nil
   /// The wall-clock duration of a simulated run.
-  public var realSeconds: Double? = nil
+  package var realSeconds: Double? = nil
   /// The speed of the server that determines `steps`.
-  public var stepsPerSecond: Double?
+  package var stepsPerSecond: Double?
   /// Seconds from the launch until every honest server had completed a step.
-  public var secondsToFirstStep: Double?
+  package var secondsToFirstStep: Double?
   /// The final accuracy on the whole test set, as the median over the honest servers; nil for models without classes.
-  public var accuracy: Double?
+  package var accuracy: Double?
   /// The median of the honest servers' highest accuracies.
-  public var bestAccuracy: Double?
+  package var bestAccuracy: Double?
   /// The median loss of the honest servers, measured like `accuracy`.
-  public var loss: Double?
+  package var loss: Double?
   /// The medians of the user's metrics, by name.
-  public var metrics: [String: Double]?
+  package var metrics: [String: Double]?
   /// The names of the classes, in the order of their numbers; nil if the program does not name them.
-  public var classes: [String]? = nil
+  package var classes: [String]? = nil
   /// The step whose model `byzsgd export --best` writes; nil if no evaluated step has enough models.
-  public var best: RankedStep? = nil
+  package var best: RankedStep? = nil
   /// The largest Euclidean distance between two honest servers' final models, divided by their mean norm.
-  public var modelSpread: Double?
+  package var modelSpread: Double?
   /// Statistics of the agreement on inputs; nil if it is off.
-  public var agreement: AgreementSummary? = nil
+  package var agreement: AgreementSummary? = nil
   /// The number of steps in which the rule had fewer than 3 f_w + 1 momentums; nil for none.
-  public var stepsWithFewInputs: Int? = nil
+  package var stepsWithFewInputs: Int? = nil
   /// For each node, the seconds that servers waited for it after most others had answered; nil if they never did.
-  public var waited: [String: Double]? = nil
-  public var servers: [Node]
-  public var workers: [Node]
+  package var waited: [String: Double]? = nil
+  package var servers: [Node]
+  package var workers: [Node]
   /// Nodes that did not reach the end.
-  public var lost: [String]
+  package var lost: [String]
   /// Nodes that lacked the final model when the run was completed, and may still get it; nil for none.
-  public var late: [String]? = nil
+  package var late: [String]? = nil
   /// The nodes proven to have equivocated; nil if vectors are not signed.
-  public var convicted: [Conviction]? = nil
+  package var convicted: [Conviction]? = nil
   /// What restarts have cost the run; nil if it has neither begun a new generation nor repeated a step.
-  public var recovery: Recovery? = nil
+  package var recovery: Recovery? = nil
   /// When nodes were paused, unreachable, restarting or otherwise in trouble, in chronological order; nil if none was.
-  public var incidents: [Period]? = nil
+  package var incidents: [Period]? = nil
   /// The periods in which the launcher could not reach hosts; nil if there were none, or there was no launcher.
-  public var outages: [Outage]? = nil
+  package var outages: [Outage]? = nil
   /// The messages that all honest nodes have sent, by kind.
-  public var messagesSent: [String: Int]
-  public var bytesSent: [String: Int]
+  package var messagesSent: [String: Int]
+  package var bytesSent: [String: Int]
   /// The number of models per step that all servers, including faulty ones, sent to workers and lagging servers.
-  public var modelsPerStep: Double?
+  package var modelsPerStep: Double?
   /// Synchronous runs only: the shares of the honest workers' steps by source of the model (`ModelSource`).
-  public var pulled: [String: Double]?
+  package var pulled: [String: Double]?
   /// The messages that all honest nodes have dropped, by peer and reason.
-  public var messagesDropped: [String: [String: Int]]
+  package var messagesDropped: [String: [String: Int]]
   /// Memory of the largest honest node of each role after the last step; empty for a simulated run.
-  public var memory: [String: Memory]
+  package var memory: [String: Memory]
   /// CPU time per step: of the costliest honest `server` and `worker`, and of all nodes (`all`).
-  public var cpuSecondsPerStep: [String: CPUTime]
-  public var seed: UInt64
-  public var topologyDigest: String
-  public var version: String
+  package var cpuSecondsPerStep: [String: CPUTime]
+  package var seed: UInt64
+  package var topologyDigest: String
+  package var version: String
   /// A hash of all events of a simulated run; nil for a real one.
-  public var traceDigest: String? = nil
+  package var traceDigest: String? = nil
 }
 
 extension RunSummary {
@@ -177,7 +177,7 @@ extension RunDirectory {
   }
 
   /// The run's summary; nil if there is none, or it cannot be read.
-  public func readSummary() -> RunSummary? { try? findSummary() }
+  package func readSummary() -> RunSummary? { try? findSummary() }
 
   /// The run's summary; nil if there is none.
   ///

@@ -6,19 +6,19 @@ import ByzTopology
 import Foundation
 
 /// How good the global model is on a worker's own validation data, as that worker reports it.
-public struct Validation: Codable, Sendable {
+package struct Validation: Codable, Sendable {
   /// The worker's organisation or host; nil if the topology names neither.
-  public var site: String?
+  package var site: String?
   /// The step of the model.
-  public var step: Int
+  package var step: Int
   /// From 0 to 1; nil for models without classes.
-  public var accuracy: Double?
+  package var accuracy: Double?
   /// Nil if it was not finite.
-  public var loss: Double?
+  package var loss: Double?
   /// The user's metrics, by name.
-  public var metrics: [String: Double]
+  package var metrics: [String: Double]
   /// What it was measured on; nil if the program does not tell.
-  public var sample: ValidationSample?
+  package var sample: ValidationSample?
 }
 
 extension Validation {

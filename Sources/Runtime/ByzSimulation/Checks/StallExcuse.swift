@@ -2,7 +2,7 @@
 ///
 /// `Documentation/guides/resuming.md` lists them for users. Swarm tests count them, since an excuse that is too broad
 /// hides real defects.
-public enum StallExcuse: String, CaseIterable, Sendable {
+package enum StallExcuse: String, CaseIterable, Sendable {
   case workersLeft = "too few workers remain after some have left"
   case lateReturn = "a node returned after others had completed the run and exited"
   case lateGeneration = "a generation began after nodes had completed the run and exited"

@@ -1,12 +1,12 @@
 import ByzProtocol
 
 /// A violated invariant.
-public struct Violation: Hashable, Sendable, CustomStringConvertible {
-  public let invariant: Invariant
-  public let time: VirtualTime
+package struct Violation: Hashable, Sendable, CustomStringConvertible {
+  package let invariant: Invariant
+  package let time: VirtualTime
   /// The node that violated it; nil if it concerns the whole run.
-  public let node: NodeID?
-  public let message: String
+  package let node: NodeID?
+  package let message: String
 
   package init(invariant: Invariant, time: VirtualTime, node: NodeID?, message: String) {
     self.invariant = invariant
@@ -16,7 +16,7 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
   }
 
   /// The invariants. `Documentation/concepts/simulator.md` says how to add one.
-  public enum Invariant: String, CaseIterable, Sendable {
+  package enum Invariant: String, CaseIterable, Sendable {
     /// Every step uses vectors of a quorum of distinct senders. Each sent its vector for that step over its own link.
     case quorum
     /// The results of gathers, adopted models and workers' medians lie between honest servers' values in every
@@ -63,7 +63,7 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     case determinism
   }
 
-  public var description: String {
+  package var description: String {
     let who = node.map { " \($0)" } ?? ""
     return "\(invariant.rawValue), at \(time.seconds) s:\(who) \(message)"
   }

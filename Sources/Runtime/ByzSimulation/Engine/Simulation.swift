@@ -18,24 +18,24 @@ import ByzTopology
 /// ```
 ///
 /// This is a class because the compiler would copy a struct in some calls, once per message.
-public final class Simulation {
+package final class Simulation {
   /// The result of a simulated run.
-  public struct Result: Sendable {
+  package struct Result: Sendable {
     /// The violated invariants.
-    public let violations: [Violation]
+    package let violations: [Violation]
     /// Why the run has stalled without violating an invariant; nil unless it has.
-    public let excusedStall: StallExcuse?
+    package let excusedStall: StallExcuse?
     /// The last step that each node reported.
-    public let steps: [NodeID: Int]
+    package let steps: [NodeID: Int]
     /// The digest of all events.
-    public let digest: String
+    package let digest: String
     /// The time of the last event.
-    public let end: VirtualTime
-    public let events: Int
+    package let end: VirtualTime
+    package let events: Int
   }
 
   /// Receives all events in order.
-  public typealias Observer = (TraceEvent) throws -> Void
+  package typealias Observer = (TraceEvent) throws -> Void
 
   enum SimulationEvent {
     case event(Event, node: Int, incarnation: Int)
@@ -223,17 +223,17 @@ public final class Simulation {
   func hasFinished(_ node: NodeID) -> Bool { nodes[roster.number(node)].step == configuration.training.steps }
 
   /// The digest of all events so far, as hexadecimal digits.
-  public var traceDigest: String { digest.text }
+  package var traceDigest: String { digest.text }
 
   /// The invariants that were violated so far.
-  public var violations: [Violation] { checker.violations }
+  package var violations: [Violation] { checker.violations }
 
   /// Runs until every honest node has finished or the run has stalled.
   ///
   /// If a gradient source throws an error, its worker ends and the others continue.
   ///
   /// - Throws: errors of the observer.
-  public func run() throws -> Result {
+  package func run() throws -> Result {
     for number in roster.all { queue.insert(.start(number, hasDisk: false), at: .start) }
     schedulePlans()
     // The last signatures are still in flight when the last node reaches the last step.

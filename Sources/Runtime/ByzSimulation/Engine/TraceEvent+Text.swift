@@ -3,7 +3,7 @@ import ByzText
 
 /// A line of a readable trace, such as `    12.345 ms  server-2  receives momentum 3 from worker-1`.
 extension TraceEvent: CustomStringConvertible {
-  public var description: String {
+  package var description: String {
     let whole = time.microseconds / 1000
     let fraction = time.microseconds % 1000
     let digits = "\(whole).\(String(repeating: "0", count: 3 - "\(fraction)".count))\(fraction)"
@@ -13,7 +13,7 @@ extension TraceEvent: CustomStringConvertible {
 }
 
 extension TraceEvent.What: CustomStringConvertible {
-  public var description: String {
+  package var description: String {
     switch self {
     case .event(.start): "starts"
     case .stopped: "crashes, and will restart"

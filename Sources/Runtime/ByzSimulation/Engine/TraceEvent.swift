@@ -1,12 +1,12 @@
 import ByzProtocol
 
 /// An event of a simulated run.
-public struct TraceEvent: Sendable {
-  public let time: VirtualTime
-  public let node: NodeID
-  public let what: What
+package struct TraceEvent: Sendable {
+  package let time: VirtualTime
+  package let node: NodeID
+  package let what: What
 
-  public enum What: Sendable {
+  package enum What: Sendable {
     /// The node received this event. `start` also follows a restart.
     case event(Event)
     /// The node crashed, and will restart.
@@ -28,7 +28,7 @@ public struct TraceEvent: Sendable {
   }
 
   /// How a node ended.
-  public enum End: String, CaseIterable, Sendable {
+  package enum End: String, CaseIterable, Sendable {
     case finished, diverged, crashed
     /// The adversary silenced it.
     case silenced

@@ -14,7 +14,7 @@ extension Grid {
   ///   - assignments: arguments of `--set`, such as `training.steps=50`, applied after the grid's own settings.
   ///   - restrictions: arguments of `--only`, such as `training.aggregation=mda,median`: an axis and the values to
   ///     keep.
-  public init(
+  package init(
     yaml text: String? = nil, file path: String, varying varied: String? = nil, overriding assignments: [String] = [],
     only restrictions: [String] = []
   ) throws(TopologyError) {

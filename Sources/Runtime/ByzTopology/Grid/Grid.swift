@@ -6,40 +6,40 @@ import ByzSchema
 /// let grid = try Grid(file: "topologies/grids/quadratic.yaml")
 /// for combination in try grid.combinations() { print(grid.text(of: combination.labels)) }
 /// ```
-public struct Grid: Sendable {
+package struct Grid: Sendable {
   /// One or more fields and their values.
-  public struct Axis: Sendable {
+  package struct Axis: Sendable {
     /// The fields as the grid spells them, or the name that the grid gives them.
-    public let name: String
+    package let name: String
     /// The last component of each field's path, or `name`.
     let shortName: String
     /// At least one; labels are unique.
-    public internal(set) var values: [Value]
+    package internal(set) var values: [Value]
 
     var assignments: [Assignment] { values.flatMap(\.assignments) }
   }
 
   /// A value of an axis.
-  public struct Value: Sendable {
+  package struct Value: Sendable {
     /// The value's text, or the label in the grid.
-    public let label: String
+    package let label: String
     let assignments: [Assignment]
   }
 
   /// The axis over which results are averaged.
-  public static let seedName = "seed"
+  package static let seedName = "seed"
 
   /// The sweep's name, which is valid for a directory.
-  public let name: String
+  package let name: String
   /// In the order of the file; at least one.
-  public let axes: [Axis]
+  package let axes: [Axis]
   /// The index of the axis across the table; nil if only the seed varies.
-  public let columns: Int?
+  package let columns: Int?
   /// The result in the table; nil for the accuracy, or the loss if there is none.
-  public let metric: Metric?
+  package let metric: Metric?
 
   /// A result of a run.
-  public enum Metric: Equatable, Sendable {
+  package enum Metric: Equatable, Sendable {
     /// After the last step.
     case accuracy
     /// The highest of all evaluations, as many papers report it.
@@ -62,10 +62,10 @@ public struct Grid: Sendable {
 
   let base: Tree
   /// The path of the topology's file.
-  public let topologyPath: String
+  package let topologyPath: String
 
   /// Names of the axes for tables, in their order.
-  public var shortNames: [String] { axes.shortNames }
+  package var shortNames: [String] { axes.shortNames }
 
   /// The first axis that varies only the section `simulation`.
   package var axisOfSimulation: Axis? {
@@ -76,16 +76,16 @@ public struct Grid: Sendable {
   }
 
   /// The index of the axis `seed`.
-  public var seedAxis: Int? { axes.firstIndex { $0.name == Grid.seedName } }
+  package var seedAxis: Int? { axes.firstIndex { $0.name == Grid.seedName } }
 }
 
 extension Grid {
   /// A value of each axis, and the resulting topology.
-  public struct Combination: Sendable {
+  package struct Combination: Sendable {
     /// In the order of the axes.
-    public let labels: [String]
+    package let labels: [String]
     /// Fails with `violations` if each field is valid, but the combination is not.
-    public let topology: Result<Topology, TopologyError>
+    package let topology: Result<Topology, TopologyError>
   }
 
   /// All combinations; later axes vary faster, and the seed fastest.
@@ -94,7 +94,7 @@ extension Grid {
   ///   - consent: the Python files that may run here; nil if nothing will run.
   ///   - skipsErrors: whether to omit combinations with errors.
   /// - Throws: the errors in fields and faults, each once; also if every combination is invalid.
-  public func combinations(
+  package func combinations(
     runningBy consent: CodeConsent? = nil, skippingErrors skipsErrors: Bool = false
   ) throws(TopologyError) -> [Combination] {
     var found: [Combination] = []
@@ -123,7 +123,7 @@ extension Grid {
   }
 
   /// Names a combination by its labels: `aggregation mda, seed 2`.
-  public func text(of labels: [String]) -> String {
+  package func text(of labels: [String]) -> String {
     zip(shortNames, labels).map { name, label in "\(name) \(label)" }.joined(separator: ", ")
   }
 

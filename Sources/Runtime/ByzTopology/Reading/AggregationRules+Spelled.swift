@@ -7,7 +7,7 @@ extension AggregationRules {
   ///
   /// - Parameter option: the option that errors cite, such as `--rule`.
   /// - Throws: a `TopologyError` that lists the known rules.
-  public static func rule(spelled text: String, by option: String) throws(TopologyError) -> any AggregationRule {
+  package static func rule(spelled text: String, by option: String) throws(TopologyError) -> any AggregationRule {
     let origin = Origin.option(option, text)
     let problems = Problems()
     let field = Field(

@@ -22,7 +22,7 @@ extension Topology {
   ///     Paths in values are relative to the file.
   ///   - faults: arguments of `--fault`, such as `worker-3=little-is-enough`, applied after all assignments.
   ///   - defaults: assignments to fields that are not set otherwise, and that `assignments` do not remove.
-  public init(
+  package init(
     yaml text: String, file path: String, overriding assignments: [String] = [], faults: [String] = [],
     assuming defaults: [String] = []
   ) throws(TopologyError) {

@@ -10,14 +10,14 @@ extension Topology {
 }
 
 /// A topology's file or pipe, and the directory to which its paths are relative.
-public struct TopologyFile {
+package struct TopologyFile {
   let path: String
 
   /// The file or pipe at `path`, which is not opened yet.
-  public init(path: String) { self.path = path }
+  package init(path: String) { self.path = path }
 
   /// Reads the topology. `Topology(yaml:file:)` explains the parameters.
-  public func read(
+  package func read(
     overriding assignments: [String] = [], faults: [String] = [], assuming defaults: [String] = []
   ) throws(TopologyError) -> Topology {
     try Topology(

@@ -7,7 +7,7 @@ extension Topology {
   /// The topology with all fields, in the documented order, and absolute paths. Reading it gives an equal topology.
   ///
   /// Default quorums are omitted, so that they follow if a resumed run has other numbers of nodes.
-  public var yaml: String {
+  package var yaml: String {
     let quorum =
       chosenQuorums.map { "\($0.role.rawValue)s: \($0.quorum)" } + stated(ProtocolSettings.fields, of: settings)
     let faults = faults.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value.yaml)" }

@@ -8,13 +8,13 @@ import Yams
 
 /// A topology's text, into which public keys or the description of a model are inserted. The rest of the text, comments
 /// included, stays as it is.
-public struct TopologyDraft {
+package struct TopologyDraft {
   /// The file's path, for error messages.
-  public let path: String
+  package let path: String
   /// The file's text.
-  public let text: String
+  package let text: String
   /// The text as a topology. It has `security: none`, since some keys may be missing.
-  public let topology: Topology
+  package let topology: Topology
 
   /// Reads the file at `path`.
   ///
@@ -22,7 +22,7 @@ public struct TopologyDraft {
   ///   - text: the file's text; nil to read the file.
   ///   - path: the file's path, also for error messages.
   ///   - assignments: arguments of `--set`. Like `faults`, they change `topology` and not `text`.
-  public init(
+  package init(
     yaml text: String? = nil, file path: String, overriding assignments: [String] = [], faults: [String] = []
   ) throws(TopologyError) {
     self.path = path
@@ -36,7 +36,7 @@ public struct TopologyDraft {
 
 extension TopologyDraft {
   /// - Throws: if the nodes of a role are counted and not listed, so that they cannot get keys.
-  public func checkNodesAreListed() throws(TopologyError) { _ = try nodeEntries() }
+  package func checkNodesAreListed() throws(TopologyError) { _ = try nodeEntries() }
 
   private func nodeEntries() throws(TopologyError) -> [NodeID: Node] {
     let root = try Node.root(of: text, in: path)
@@ -59,7 +59,7 @@ extension TopologyDraft {
   /// result is complete.
   ///
   /// - Throws: if an entry is written in a way that permits no insertion, or the insertion would change anything else.
-  public func inserting(_ keys: [NodeID: PublicKey]) throws(TopologyError) -> String {
+  package func inserting(_ keys: [NodeID: PublicKey]) throws(TopologyError) -> String {
     let entries = try nodeEntries()
     let lines = ScalarLines(text)
     let field = NodeKey.publicKey.rawValue
@@ -101,7 +101,7 @@ extension TopologyDraft {
   ///
   /// - Parameter described: the model that the program has described.
   /// - Throws: if the section `model` is written in a way that permits no insertion.
-  public func inserting(_ described: PythonModel) throws(TopologyError) -> String {
+  package func inserting(_ described: PythonModel) throws(TopologyError) -> String {
     // The program may have run from another path, or with other arguments.
     let described = topology.model.python?.described(as: described) ?? described
     let result = try topology.isDescribed ? replacing(with: described) : inserted(described)

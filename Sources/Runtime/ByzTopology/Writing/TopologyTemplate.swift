@@ -10,33 +10,33 @@ import ByzText
 /// ```swift
 /// let text = try TopologyTemplate(hosts: ["alpha", "beta"], servers: 5, workers: 7).yaml(file: "topology.yaml")
 /// ```
-public struct TopologyTemplate: Sendable {
+package struct TopologyTemplate: Sendable {
   /// Each as `[SITE/][USER@]HOST`. Node k of each role runs on host k modulo their number.
-  public var hosts: [String]
+  package var hosts: [String]
   /// Hosts, as `SITE/HOST`, that run the servers of their sites and have no data.
-  public var serverHosts: [String] = []
+  package var serverHosts: [String] = []
   /// Whether all nodes are pods of one namespace, and the servers' addresses are Services. There are no hosts then.
-  public var usesServices = false
-  public var servers: Int
-  public var workers: Int
+  package var usesServices = false
+  package var servers: Int
+  package var workers: Int
   /// The hosts that run a given number of the workers. The other hosts share the rest.
-  public var workersOfHosts: [String: Int] = [:]
+  package var workersOfHosts: [String: Int] = [:]
   /// The bound f_ps.
-  public var byzantineServers: Int
+  package var byzantineServers: Int
   /// The bound f_w.
-  public var byzantineWorkers: Int
+  package var byzantineWorkers: Int
   /// The port of server-0; the following servers have the following ports.
-  public var port = 7000
+  package var port = 7000
   /// Whether all servers have `port` instead.
-  public var hasOnePort = false
+  package var hasOnePort = false
   /// The path of the user's program or of an app's `pyproject.toml`, relative to the file; nil for MNIST.
-  public var program: String?
+  package var program: String?
   /// Whether `program` is the directory of a Flower app, and the scripts of that app.
   package var isFlowerApp = false
   package var scripts: FlowerScripts?
   /// The data directory, relative to the file.
-  public var dataPath = "Datasets/mnist"
-  public var name = "mnist"
+  package var dataPath = "Datasets/mnist"
+  package var name = "mnist"
 
   /// - Parameters:
   ///   - hosts: the hosts as ssh knows them, `HOST` or `USER@HOST`.
@@ -44,7 +44,7 @@ public struct TopologyTemplate: Sendable {
   ///   - workers: n_w.
   ///   - byzantineServers: nil for the most that the default protocol permits, (n_ps - 1) / 3, and 2 at most.
   ///   - byzantineWorkers: nil for the most that the protocol and the rule permit, (n_w - 1) / 3, and 64 at most.
-  public init(
+  package init(
     hosts: [String], servers: Int? = nil, workers: Int, byzantineServers: Int? = nil, byzantineWorkers: Int? = nil
   ) {
     let declared = byzantineServers.map { min(max($0, 0), PopulationValues.counts.upperBound) }
@@ -69,7 +69,7 @@ public struct TopologyTemplate: Sendable {
   ///
   /// - Parameter path: the path of the new file.
   /// - Throws: invalid values, with the option of `byzsgd init` that sets them.
-  public func yaml(file path: String) throws(TopologyError) -> String {
+  package func yaml(file path: String) throws(TopologyError) -> String {
     if let optionError { throw TopologyError(problems: [optionError]) }
     let own = try hosts.map { host throws(TopologyError) in try TemplateHost(host) }
     let separate = try serverHosts.map { host throws(TopologyError) in try TemplateHost(host, option: "--server-at") }
@@ -134,7 +134,7 @@ extension TopologyTemplate {
   }
 
   /// Nil unless the program is a Flower app.
-  public var appDirectory: String? { isFlowerApp ? program : nil }
+  package var appDirectory: String? { isFlowerApp ? program : nil }
 
   private var trainingLines: String {
     let ofApp = """

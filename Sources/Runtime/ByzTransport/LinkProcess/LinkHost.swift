@@ -4,15 +4,15 @@ import ByzSystem
 import Foundation
 
 /// Settings of a transport in a process that only runs links.
-public struct HostedLinks: Sendable {
+package struct HostedLinks: Sendable {
   /// Whether the process replaces another one: each new connection is then a reconnection.
   let isRestart: Bool
 
-  public init(isRestart: Bool) { self.isRestart = isRestart }
+  package init(isRestart: Bool) { self.isRestart = isRestart }
 }
 
 /// Runs in the process with a node's sockets, and forwards messages between the node (`RemoteLinks`) and its peers.
-public final class LinkHost {
+package final class LinkHost {
   /// A slot in the queue to the node, where a newer channel message replaces an older one. See `Message.slot`.
   private enum Slot: Equatable {
     case message(of: NodeID, Message.Slot)
@@ -61,7 +61,7 @@ public final class LinkHost {
   ///   - memory: returns how many bytes of memory this process uses; 0 for a thread of a larger process.
   ///   - open: opens the links as the node's first channel message says.
   /// - Returns: whether the node ended the session. Releasing the transport then sends what is queued.
-  public static func run(
+  package static func run(
     on descriptor: Int32, memory: @escaping () throws -> Int = residentBytes,
     open: (UnsafeRawBufferPointer) throws -> Transport
   ) -> Bool {
@@ -193,7 +193,7 @@ public final class LinkHost {
 }
 
 /// The resident memory of this process without mapped files, in bytes.
-public func residentBytes() throws -> Int {
+package func residentBytes() throws -> Int {
   let fields = try String(contentsOfFile: "/proc/self/statm", encoding: .utf8).split(separator: " ")
   let pages = fields.compactMap { Int($0) }
   return (pages.count > 2 ? pages[1] - pages[2] : 0) * Int(getpagesize())

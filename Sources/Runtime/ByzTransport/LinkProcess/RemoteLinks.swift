@@ -3,7 +3,7 @@ import ByzSystem
 import Foundation
 
 /// The process that runs `LinkHost.run`.
-public protocol LinkProcess: AnyObject {
+package protocol LinkProcess: AnyObject {
   /// Waits for the process to end, kills it after a while, and returns how it ended.
   func end() -> String
 }
@@ -16,8 +16,8 @@ public protocol LinkProcess: AnyObject {
 ///
 /// The process also reads while the node is busy, and keeps the newest messages. Each message takes one more hop, and
 /// each vector that is no file two more copies.
-public final class RemoteLinks: Links {
-  public let waker: Waker
+package final class RemoteLinks: Links {
+  package let waker: Waker
   private var codec: Codec
   private let start: (Int32) throws -> any LinkProcess
   private let setUp: (_ isRestart: Bool) throws -> [UInt8]
@@ -49,7 +49,7 @@ public final class RemoteLinks: Links {
   ///     here.
   ///   - setUp: makes the bytes for `open` in `LinkHost.run`. Its argument is whether the process replaces another one.
   /// - Throws: the error of `start`, or why the links could not be opened.
-  public init(
+  package init(
     _ codec: Codec, start: @escaping (Int32) throws -> any LinkProcess,
     setUp: @escaping (_ isRestart: Bool) throws -> [UInt8]
   ) throws {
@@ -74,17 +74,17 @@ public final class RemoteLinks: Links {
 // MARK: - Links
 
 extension RemoteLinks {
-  public func send(_ message: Message, _ signed: SignedStatement?, to receivers: [NodeID]) throws {
+  package func send(_ message: Message, _ signed: SignedStatement?, to receivers: [NodeID]) throws {
     write(ChannelMessage(message, codec, signed: signed, with: receivers, consumed: consumed))
     consumed = 0
   }
 
   /// The process learns the generation from the header of the next message.
-  public func enter(generation: Int) { codec.generation = generation }
+  package func enter(generation: Int) { codec.generation = generation }
 
-  public func countDropped(from peer: NodeID?, _ reason: String) { previousCounters.countDropped(from: peer, reason) }
+  package func countDropped(from peer: NodeID?, _ reason: String) { previousCounters.countDropped(from: peer, reason) }
 
-  public func poll(atMost milliseconds: Int?, _ handle: LinkHandler) throws {
+  package func poll(atMost milliseconds: Int?, _ handle: LinkHandler) throws {
     if connection == nil { try restartIfDue(handle) }
     // `wait` does not notice channel messages that the channel has already read.
     if pending.isEmpty, let channelMessage = nextRecord() { pending.append(channelMessage) }
@@ -102,7 +102,7 @@ extension RemoteLinks {
     }
   }
 
-  public func report(silentFor time: Duration) throws -> LinkReport {
+  package func report(silentFor time: Duration) throws -> LinkReport {
     write(try ChannelMessage(.reportRequest, encoding: time / .seconds(1)))
     if let reply = receive([.reportReply], for: Self.timeout) {
       latestReport = reply.decoded(LinkReport.self) ?? latestReport
@@ -112,7 +112,7 @@ extension RemoteLinks {
       unconnectedPeers: latestReport.unconnectedPeers)
   }
 
-  public var linkCPUSeconds: Double { previousCPUSeconds + latestReport.cpuSeconds }
+  package var linkCPUSeconds: Double { previousCPUSeconds + latestReport.cpuSeconds }
 }
 
 // MARK: - Records

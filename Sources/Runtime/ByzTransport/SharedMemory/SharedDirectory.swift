@@ -76,7 +76,7 @@ package final class PrivateDirectory: Sendable {
 
 extension Transport {
   /// Lets nodes with sockets in the directory at `path`, which should be in memory, share vectors there.
-  public static func shareVectors(besideSocketsIn path: String) { mkdir("\(path)/\(vectorDirectory)", 0o700) }
+  package static func shareVectors(besideSocketsIn path: String) { mkdir("\(path)/\(vectorDirectory)", 0o700) }
 
   /// The directory in memory for nodes with sockets in the directory at `path`. Both have the same name.
   package static func memoryDirectory(ofSocketsIn path: String) -> String {

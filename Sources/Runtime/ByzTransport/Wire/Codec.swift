@@ -2,18 +2,18 @@ import ByzNumerics
 import ByzProtocol
 
 /// Encodes messages as frames, and decodes frames.
-public struct Codec: Sendable {
+package struct Codec: Sendable {
   /// The node whose messages this codec encodes.
-  public let node: NodeID
+  package let node: NodeID
   /// What headers carry, and peers must share: the hash of a site's terms, or else `topologyDigest`.
-  public let digest: [UInt8]
+  package let digest: [UInt8]
   /// What signatures cover.
   let topologyDigest: [UInt8]
   let configuration: ProtocolConfiguration
   /// The generation in the headers that this codec writes.
-  public var generation = 0
+  package var generation = 0
 
-  public init(node: NodeID, digest: [UInt8], terms: [UInt8]? = nil, configuration: ProtocolConfiguration) {
+  package init(node: NodeID, digest: [UInt8], terms: [UInt8]? = nil, configuration: ProtocolConfiguration) {
     precondition(digest.count == WireFormat.digestLength, "a topology digest has 32 bytes")
     self.node = node
     self.digest = terms ?? digest
@@ -25,7 +25,7 @@ public struct Codec: Sendable {
   var hasTerms: Bool { digest != topologyDigest }
 
   /// The largest frame of an honest peer, in bytes.
-  public var maxFrameBytes: Int {
+  package var maxFrameBytes: Int {
     max(
       WireFormat.maxFrameBytes(dimension: configuration.dimension), areVectorsSigned ? maxStatementsBytes : 0,
       configuration.maxAgreementMessageBytes, usesPieces ? 0 : configuration.momentumBytes)
@@ -36,7 +36,7 @@ public struct Codec: Sendable {
   /// The most messages that an honest peer sends in a row: models and gathered models of R steps for a lagging peer
   /// and, if vectors are signed, forwarded models and proofs. Each round of an agreement on inputs adds a message, as
   /// do an announcement, a decision, a ping and a pong. Few servers also report and forward the models of a gather.
-  public var maxBurst: Int {
+  package var maxBurst: Int {
     let quorums = configuration.quorums
     let proofs = quorums.servers.byzantine + quorums.workers.byzantine
     let agreeing = configuration.agreesOnInputs ? quorums.servers.byzantine + 5 : 0
@@ -55,21 +55,21 @@ public struct Codec: Sendable {
   var handlingTime: Duration { .seconds(4 * Double(dimension) / 10e6) }
 
   /// Whether vectors are signed.
-  public var areVectorsSigned: Bool { configuration.areVectorsSigned }
+  package var areVectorsSigned: Bool { configuration.areVectorsSigned }
 
   /// The number of parameters, d.
-  public var dimension: Int { configuration.dimension }
+  package var dimension: Int { configuration.dimension }
 
   /// The nodes that connect to this one if it is a server.
-  public var connectingPeers: [NodeID] {
+  package var connectingPeers: [NodeID] {
     configuration.quorums.nodeIDs.filter { $0 > node }
   }
 
   /// The number of steps for which nodes keep vectors, R.
-  public var retainedSteps: Int { configuration.settings.retainedSteps }
+  package var retainedSteps: Int { configuration.settings.retainedSteps }
 
   /// The codec of another node of the same run.
-  public func with(node: NodeID) -> Codec {
+  package func with(node: NodeID) -> Codec {
     var codec = Codec(node: node, digest: topologyDigest, terms: digest, configuration: configuration)
     codec.generation = generation
     return codec
@@ -84,7 +84,7 @@ extension Codec {
   /// - Parameters:
   ///   - message: the message to send.
   ///   - number: the number that `InFlight` gave it.
-  public func header(of message: Message, number: UInt32 = 0) -> [UInt8] {
+  package func header(of message: Message, number: UInt32 = 0) -> [UInt8] {
     switch message {
     case .vector(let kind, let step, let vector):
       header(kind.wireKind, number: number, step: step, elements: vector.count)
@@ -110,23 +110,23 @@ extension Codec {
   }
 
   /// The message number in a valid header.
-  public func number(in header: UnsafeRawBufferPointer) -> UInt32 {
+  package func number(in header: UnsafeRawBufferPointer) -> UInt32 {
     UInt32(littleEndian: header.loadUnaligned(fromByteOffset: 12, as: UInt32.self))
   }
 
   /// The sender's generation in a valid header.
-  public func generation(in header: UnsafeRawBufferPointer) -> Int {
+  package func generation(in header: UnsafeRawBufferPointer) -> Int {
     Int(UInt32(littleEndian: header.loadUnaligned(fromByteOffset: 20, as: UInt32.self)))
   }
 
   /// The hello, which is a single frame.
-  public var hello: [UInt8] { header(.hello) }
+  package var hello: [UInt8] { header(.hello) }
 
   /// The single frame that acknowledges the pieces up to `sequence`.
-  public func credit(upTo sequence: UInt64) -> [UInt8] { header(.credit, elements: Int(truncatingIfNeeded: sequence)) }
+  package func credit(upTo sequence: UInt64) -> [UInt8] { header(.credit, elements: Int(truncatingIfNeeded: sequence)) }
 
   /// The header of a refusal, which answers a message of another topology. The payload is that topology's digest.
-  public var refusalHeader: [UInt8] { header(.refusal) }
+  package var refusalHeader: [UInt8] { header(.refusal) }
 
   /// The frames that tell a peer the `states` of this node's links.
   func frames(claiming states: [NodeID: LinkState], isTest: Bool) -> (header: [UInt8], payload: [UInt8]) {
@@ -194,7 +194,7 @@ extension Codec {
   ///   - owner: keeps the memory alive. A vector borrows its elements from the second frame. If this is a
   ///     `VectorFile`, it has exactly that frame.
   /// - Throws: `WireError` for the first invalid part.
-  public func decode(_ frames: [UnsafeRawBufferPointer], owner: AnyObject) throws(WireError) -> Frame {
+  package func decode(_ frames: [UnsafeRawBufferPointer], owner: AnyObject) throws(WireError) -> Frame {
     if let first = frames.first { try WireFormat.checkVersion(of: first) }
     guard (1...2).contains(frames.count) else { throw .frameCount(frames.count) }
     let fields = try HeaderFields(frames[0])
@@ -233,7 +233,7 @@ extension Codec {
 
   /// The claimed sender of a vector; nil if `frame` is not the header of a vector of this topology, or names no node of
   /// the run.
-  public func claimedSender(ofVectorIn frame: UnsafeRawBufferPointer) -> NodeID? {
+  package func claimedSender(ofVectorIn frame: UnsafeRawBufferPointer) -> NodeID? {
     guard let fields = try? HeaderFields(frame), fields.digest == digest,
       VectorKind.allCases.contains(where: { $0.wireKind == fields.kind })
     else { return nil }
@@ -346,7 +346,7 @@ extension Codec {
   }
 
   /// Decodes a signed statement; nil if no node of this run can make it.
-  public func statement(at bytes: UnsafeRawBufferPointer) -> SignedStatement? {
+  package func statement(at bytes: UnsafeRawBufferPointer) -> SignedStatement? {
     SignedStatement(at: bytes, in: configuration.quorums, steps: configuration.modelSteps)
   }
 

@@ -12,7 +12,7 @@ extension WireFormat {
   }
 
   /// Says of a peer that it has the version `theirs`, and which one this node has.
-  public static func mismatch(with theirs: UInt16) -> String {
+  package static func mismatch(with theirs: UInt16) -> String {
     "wire format \(theirs) there, \(version) here"
   }
 }

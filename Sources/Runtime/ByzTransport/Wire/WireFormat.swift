@@ -26,12 +26,12 @@ import ByzProtocol
 /// Integers are unsigned and little-endian, and 0 in kinds without such a field. The sender is only a claim, which is
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each, and of
 /// each hash.
-public enum WireFormat {
-  public static let version: UInt16 = 13
+package enum WireFormat {
+  package static let version: UInt16 = 13
   /// The length of a header, in bytes.
-  public static let headerLength = 64
+  package static let headerLength = 64
   /// The length of a topology digest, in bytes.
-  public static let digestLength = 32
+  package static let digestLength = 32
 
   static let magic: [UInt8] = Array("BYZS".utf8)
 
@@ -100,13 +100,13 @@ public enum WireFormat {
 
   /// The largest frame of an honest node with `dimension` parameters, in bytes, without statements and agreement
   /// messages.
-  public static func maxFrameBytes(dimension: Int) -> Int {
+  package static func maxFrameBytes(dimension: Int) -> Int {
     max(headerLength, digestLength, ResumeVote.maxBytes, Pieces.areUsed(for: dimension) ? Pieces.length : 4 * dimension)
   }
 }
 
 /// The content of valid frames.
-public enum Frame: Equatable, Sendable {
+package enum Frame: Equatable, Sendable {
   /// `claimed` is the sender in the header.
   case message(Message, claimed: NodeID)
   /// The first message on a connection from `claimed`.
@@ -122,7 +122,7 @@ public enum Frame: Equatable, Sendable {
 }
 
 /// Why frames are not a valid message of this run. Such messages are counted and dropped.
-public enum WireError: Error, Equatable, Sendable {
+package enum WireError: Error, Equatable, Sendable {
   /// There are neither one nor two frames.
   case frameCount(Int)
   case headerLength(Int)
@@ -148,7 +148,7 @@ public enum WireError: Error, Equatable, Sendable {
   case claims
 
   /// A short name for counters.
-  public var name: String {
+  package var name: String {
     switch self {
     case .frameCount: "frameCount"
     case .headerLength: "headerLength"

@@ -208,4 +208,4 @@ package func lastLines(ofLog path: String, beneath root: String? = nil) -> Strin
 }
 
 /// Ends this process when its parent, with the process ID `parent`, ends.
-public func dieWithParent(_ parent: Int32) { _ = byz_die_with_parent(parent) }
+package func dieWithParent(_ parent: Int32) { _ = byz_die_with_parent(parent) }

@@ -1,29 +1,29 @@
 /// The exit statuses of the commands.
-public enum ExitStatus {
-  public static let completed: Int32 = 0
+package enum ExitStatus {
+  package static let completed: Int32 = 0
   /// The run failed, or its model diverged. A node has failed for a reason that it cannot judge, such as an exception
   /// in the user's program.
-  public static let failed: Int32 = 1
+  package static let failed: Int32 = 1
   /// The run stopped before its last step, because workers left.
-  public static let stopped: Int32 = 3
+  package static let stopped: Int32 = 3
   /// A node cannot continue this run: it has diverged, or has spent its privacy budget.
-  public static let unrecoverable: Int32 = 4
+  package static let unrecoverable: Int32 = 4
   /// The model clearly fails a requirement of `evaluate`. No command that runs nodes judges a model: supervisors would
   /// restart them, and peers would see that.
-  public static let requirementFailed: Int32 = 5
+  package static let requirementFailed: Int32 = 5
   /// `evaluate` cannot tell whether a requirement holds.
-  public static let requirementUndecided: Int32 = 6
+  package static let requirementUndecided: Int32 = 6
   /// `verify` has found a valid certificate, but also tensors that it does not cover.
-  public static let partlyCertified: Int32 = 7
+  package static let partlyCertified: Int32 = 7
   /// The run has its final model, but too few servers have signed it.
-  public static let uncertified: Int32 = 8
+  package static let uncertified: Int32 = 8
   /// Wrong usage, or a topology that cannot be run.
-  public static let usage: Int32 = 64
+  package static let usage: Int32 = 64
   /// A node whose fault is `crash`.
-  public static let crashed: Int32 = 70
+  package static let crashed: Int32 = 70
   /// A node's host lacks something that may return, such as disk space, data, a port or a lock. This is `EX_TEMPFAIL`.
-  public static let temporary: Int32 = 75
-  public static let interrupted: Int32 = 130
+  package static let temporary: Int32 = 75
+  package static let interrupted: Int32 = 130
 }
 
 /// Whether a node that has ended can continue if it is started again with the same options.

@@ -41,7 +41,7 @@ package final class ProcessHandle {
 /// The command line of this process.
 ///
 /// Swift's `CommandLine.arguments` is empty if a preloaded library has moved the environment.
-public var programArguments: [String] { commandLine(of: "self") ?? CommandLine.arguments }
+package var programArguments: [String] { commandLine(of: "self") ?? CommandLine.arguments }
 
 private func commandLine(of process: String) -> [String]? {
   guard let data = FileManager.default.contents(atPath: "/proc/\(process)/cmdline"), !data.isEmpty else { return nil }

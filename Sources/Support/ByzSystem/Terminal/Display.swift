@@ -3,7 +3,7 @@ import Foundation
 import Synchronization
 
 /// Shows progress: on a terminal as rewritten lines, in a log as one line every two seconds at most.
-public final class Display {
+package final class Display {
   package struct Size: Equatable {
     package let columns: Int
     package let rows: Int
@@ -23,7 +23,7 @@ public final class Display {
   ///   - isQuiet: show messages only, no progress.
   ///   - output: where messages and progress go.
   ///   - environment: says what the terminal can show.
-  public init(
+  package init(
     isQuiet: Bool, output: FileHandle = .standardError,
     environment: [String: String] = ProcessInfo.processInfo.environment
   ) {
@@ -75,7 +75,7 @@ public final class Display {
   }
 
   /// Shows a message that remains visible.
-  public func show(_ message: String) {
+  package func show(_ message: String) {
     writer.write(shown.isEmpty ? "\(message)\n" : rewinding + "\u{1B}[J\(message)\n" + shown.joined(separator: "\n"))
     if !isTerminal { line = "" }
   }

@@ -1,10 +1,10 @@
 import Foundation
 
 /// Standard output, which is for results.
-public enum StandardOutput {
+package enum StandardOutput {
   /// Opens placeholders for standard input, output and error if they are closed. Otherwise a file or socket that is
   /// opened later could get one of their numbers, and receive what is meant for them. Writing to a placeholder fails.
-  public static func reserveStandardDescriptors() {
+  package static func reserveStandardDescriptors() {
     for descriptor in [STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO] where fcntl(descriptor, F_GETFD) < 0 {
       _ = open("/dev/null", descriptor == STDIN_FILENO ? O_WRONLY : O_RDONLY)
     }
@@ -13,7 +13,7 @@ public enum StandardOutput {
   /// Writes all of `data`.
   ///
   /// - Throws: `Failure` if it cannot be written, for example to a closed pipe.
-  public static func write(_ data: Data) throws {
+  package static func write(_ data: Data) throws {
     do { try FileDescriptor.standardOutput.writeAll(data) } catch {
       throw Failure(description: "cannot write to standard output: \(error)")
     }

@@ -4,7 +4,7 @@ import Foundation
 import Synchronization
 
 /// A web page that follows a run, for browsers on this host. Reads and draws only while a browser is connected.
-public final class LivePage: Sendable {
+package final class LivePage: Sendable {
   private struct State {
     var run: RunHistory
     var fragments: [ReportPage.Fragment] = []
@@ -18,7 +18,7 @@ public final class LivePage: Sendable {
   private let id = String(UInt64.random(in: .min ... .max), radix: 36)
   private let state: Mutex<State>
   private let server = Mutex<WebServer?>(nil)
-  public var address: String { "http://localhost:\(server.withLock { $0?.port ?? 0 })/" }
+  package var address: String { "http://localhost:\(server.withLock { $0?.port ?? 0 })/" }
 
   /// Tried first, so that the page's address stays the same.
   private static let usualPort: UInt16 = 8710
@@ -30,7 +30,7 @@ public final class LivePage: Sendable {
   ///   - run: the run, which is read again at each update.
   ///   - port: nil for port 8710, or another one if it is in use.
   /// - Throws: if the port cannot be opened.
-  public init(_ run: RunHistory, port: UInt16? = nil) throws {
+  package init(_ run: RunHistory, port: UInt16? = nil) throws {
     state = Mutex(State(run: run))
     func open(_ port: UInt16) throws -> WebServer {
       try WebServer(at: WebAddress(port: port)) { self.response(to: $0) }
@@ -103,7 +103,7 @@ public final class LivePage: Sendable {
   }
 
   /// Waits until browsers have shown the end of the run, three seconds at most, and closes the page.
-  public func finish() {
+  package func finish() {
     let end = ContinuousClock.now + .seconds(3)
     while ContinuousClock.now < end, !isSeen { Thread.sleep(forTimeInterval: 0.05) }
     server.withLock { $0?.stop(finishingAnswers: true) }

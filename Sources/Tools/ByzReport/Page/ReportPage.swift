@@ -4,21 +4,21 @@ import ByzTopology
 import Foundation
 
 /// A self-contained HTML page about one run, several runs or a sweep.
-public struct ReportPage {
-  public let runs: [RunHistory]
+package struct ReportPage {
+  package let runs: [RunHistory]
   private let sweep: SweepHistory?
 
   /// More curves could not be told apart.
   private static let maxCurves = 8
 
   /// - Parameter runs: at least one run, after its `update()`.
-  public init(_ runs: [RunHistory]) {
+  package init(_ runs: [RunHistory]) {
     self.runs = runs.distinctlyNamed
     sweep = nil
   }
 
   /// A report about a sweep and all its runs.
-  public init(_ sweep: SweepHistory) {
+  package init(_ sweep: SweepHistory) {
     runs = sweep.runs
     self.sweep = sweep
   }
@@ -38,17 +38,17 @@ public struct ReportPage {
   private var figures: [Figure] { sweep?.figures ?? Figures(runs: shown, subject: subject).all }
 
   /// Whether the report may quote a user's program, or show results on a site's own data.
-  public var isPrivate: Bool {
+  package var isPrivate: Bool {
     runs.contains { run in
       let mayHaveOwnData = run.topology.namesOtherHosts || !run.topology.code().isEmpty
       return run.site != nil || mayHaveOwnData && !run.directory.isShareable
     }
   }
 
-  public var page: String { document(titled: title, "\(fragments.map(\.element))\(configuration)") }
+  package var page: String { document(titled: title, "\(fragments.map(\.element))\(configuration)") }
 
   /// The figures as SVG files, with names such as `accuracy.svg`. Those of a sweep have CSV files beside them.
-  public var pictures: [(name: String, content: String)] {
+  package var pictures: [(name: String, content: String)] {
     // A metric's name may contain any printable character.
     let usual = CharacterSet.alphanumerics.union(CharacterSet(charactersIn: "-_."))
     var timeline = subject.flatMap { Timeline($0.diagnosis(), of: $0)?.figure }
@@ -62,23 +62,23 @@ public struct ReportPage {
   }
 
   /// Says that the figures omit some runs; nil if they show all.
-  public var omission: String? {
+  package var omission: String? {
     guard sweep == nil, runs.count(where: \.hasCurves) > shown.count else { return nil }
     return "The pictures show the first \(shown.count) runs."
   }
 
   /// A row of the exported curves.
-  public struct Point: Encodable {
+  package struct Point: Encodable {
     /// The figure, such as `accuracy`.
-    public let figure: String
+    package let figure: String
     /// The node, or the run if there are several.
-    public let of: String
-    public let x: Double
-    public let y: Double
+    package let of: String
+    package let x: Double
+    package let y: Double
   }
 
   /// The points of all curves.
-  public var points: [Point] {
+  package var points: [Point] {
     Figures(runs: runs).all.flatMap { figure in
       figure.lines.flatMap { line in
         line.points.map { Point(figure: figure.id, of: line.owner, x: $0.x, y: $0.y) }

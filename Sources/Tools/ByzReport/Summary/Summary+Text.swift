@@ -8,7 +8,7 @@ import Foundation
 
 extension RunSummary {
   /// Prints the summary on standard output, as JSON or text.
-  public func print(asJSON: Bool, directory: RunDirectory) throws {
+  package func print(asJSON: Bool, directory: RunDirectory) throws {
     ResultFile.write(.directory, RunDirectory.shown(directory.path))
     if asJSON { return try StandardOutput.write(JSON.text(of: self)) }
     var summary = self
@@ -169,7 +169,7 @@ extension RunSummary {
 
   /// The results of the final models, such as `accuracy 0.9612` and `loss 0.1295`, and the most that an honest worker
   /// has spent on them.
-  public var metricTexts: [String] {
+  package var metricTexts: [String] {
     let epsilon = workers.filter(\.honest).compactMap(\.epsilon).max().map { String(format: "epsilon %.3f", $0) }
     return Evaluation.texts(accuracy: accuracy, loss: loss, metrics: metrics ?? [:], naming: classes ?? [])
       + [epsilon].compactMap(\.self)

@@ -2,9 +2,9 @@ import ByzRunStore
 import Foundation
 
 /// A sweep's table and runs, read from its directory.
-public struct SweepHistory: Sendable {
+package struct SweepHistory: Sendable {
   /// The finished runs. Without `--keep`, they have only evaluations.
-  public private(set) var runs: [RunHistory] = []
+  package private(set) var runs: [RunHistory] = []
   /// Indices of `runs` by their ids. Several combinations may share a run.
   private var indices: [String: Int] = [:]
   let results: SweepResults
@@ -12,13 +12,13 @@ public struct SweepHistory: Sendable {
   let panelAxes: [Int]
 
   /// Whether `directory` is a sweep's directory.
-  public static func isThere(in directory: String) -> Bool { access("\(directory)/results.csv", F_OK) == 0 }
+  package static func isThere(in directory: String) -> Bool { access("\(directory)/results.csv", F_OK) == 0 }
 
   /// - Parameters:
   ///   - directory: a sweep's directory.
   ///   - panels: the names of the axes whose values get panels. By default, each row of the table gets one.
   /// - Throws: if its files cannot be read, or it has no such axes.
-  public init(in directory: String, panels: [String] = []) throws {
+  package init(in directory: String, panels: [String] = []) throws {
     let results = try SweepResults.read(in: directory)
     let varying = results.varyingAxes
     self.results = results

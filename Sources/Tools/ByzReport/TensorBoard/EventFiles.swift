@@ -4,7 +4,7 @@ import Foundation
 import Synchronization
 
 /// TensorBoard files of a run, also while it continues: a directory with one event file for each honest node.
-public struct EventFiles: Sendable {
+package struct EventFiles: Sendable {
   private var run: RunHistory
   private let directory: String
   private var files: [NodeID: FileHandle] = [:]
@@ -14,7 +14,7 @@ public struct EventFiles: Sendable {
   /// - Parameters:
   ///   - run: the run, which is read again at each update.
   ///   - directory: gets a directory with the run's name, and a number if another run has that name.
-  public init(of run: RunHistory, in directory: String) {
+  package init(of run: RunHistory, in directory: String) {
     self.run = run
     let name = run.name.pathNames.joined(separator: "-")
     // Names of a sweep's runs are untrusted.
@@ -32,7 +32,7 @@ public struct EventFiles: Sendable {
   }
 
   /// Writes what the nodes have added since the last call.
-  public mutating func update() throws {
+  package mutating func update() throws {
     run.update()
     let metrics = run.metricNames.sorted()
     for (id, server) in run.honestServers {
@@ -55,7 +55,7 @@ public struct EventFiles: Sendable {
   /// - Parameters:
   ///   - body: the work to follow.
   ///   - failed: is called at the end if the files could not be written.
-  public func following<Value>(_ body: () throws -> Value, failed: (any Error) -> Void) rethrows -> Value {
+  package func following<Value>(_ body: () throws -> Value, failed: (any Error) -> Void) rethrows -> Value {
     let isOver = DispatchSemaphore(value: 0)
     let isWritten = DispatchSemaphore(value: 0)
     let failure = Mutex<(any Error)?>(nil)

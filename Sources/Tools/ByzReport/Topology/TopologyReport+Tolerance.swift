@@ -8,7 +8,7 @@ extension TopologyReport {
   private static let minSharingSites = 6
 
   /// How many nodes of each role may crash, and how many may lie.
-  public var tolerance: String {
+  package var tolerance: String {
     let timing = topology.isSynchronous ? ["if honest messages arrive within quorum.delta_ms"] : []
     return
       (["tolerated nodes that attack or fail:", line(of: .server), line(of: .worker)] + absences + timing + drawbacks)

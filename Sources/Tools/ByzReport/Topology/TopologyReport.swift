@@ -9,7 +9,7 @@ import Foundation
 
 /// The guarantees and costs of a topology, as `byzsgd check` prints them. The report executes no code that the topology
 /// names.
-public struct TopologyReport {
+package struct TopologyReport {
   let topology: Topology
   private let path: String
   private var servers: Group { topology.quorums.servers }
@@ -18,13 +18,13 @@ public struct TopologyReport {
   /// - Parameters:
   ///   - topology: the topology to report on.
   ///   - path: the topology's file, which suggested commands refer to.
-  public init(_ topology: Topology, file path: String) {
+  package init(_ topology: Topology, file path: String) {
     self.topology = topology
     self.path = path
   }
 
   /// The full report, as opposed to `overview`.
-  public var text: String {
+  package var text: String {
     // Counting the examples of a Python program would require running it.
     let shares = topology.model.python == nil ? shares : nil
     let sized: [String?] = topology.isDescribed ? [costs, needs] : []
@@ -39,7 +39,7 @@ public struct TopologyReport {
   package var protection: String { [tolerance, sites, briefTraining].compactMap(\.self).joined(separator: "\n\n") }
 
   /// What to do if the topology does not describe its program's model.
-  public static func howToDescribe(_ path: String) -> String {
+  package static func howToDescribe(_ path: String) -> String {
     "the topology does not describe the program's model; byzsgd describe \(path.shellQuoted) runs the program and adds "
       + "the description. Add --sandbox if others have written the program"
   }
@@ -236,7 +236,7 @@ public struct TopologyReport {
 
   /// How the training examples are divided among the workers. Nil if the shares are equal or unknown, as on a host
   /// without the data. May start the user's program.
-  public var shares: String? {
+  package var shares: String? {
     let shown = topology.quorums.workerIDs.prefix(Self.maxShares)
     var problem: (any Error)?
     let lines = shown.compactMap { worker -> String? in
@@ -352,7 +352,7 @@ public struct TopologyReport {
 extension TopologyReport {
   /// A report that fits on one screen. It omits most fields, so it is not enough to review another organisation's
   /// topology.
-  public var overview: String {
+  package var overview: String {
     let more = "--all adds every field, guarantee and cost; read it if others wrote this file"
     let parts = [briefTolerance, briefTraining, briefCosts, code(listing: 8), warnings, digest, more]
     return parts.compactMap(\.self).joined(separator: "\n\n")

@@ -1,6 +1,6 @@
 extension WorstCases {
   /// A self-contained HTML page with a heat map of attacks by rules for each case.
-  public var page: String {
+  package var page: String {
     let hasDelays = rules.contains { $0.worstWithDelays != nil }
     let delayed: Markup = hasDelays ? heatMap(titled: "Honest messages are delayed", delays: true) : ""
     let price: Markup =

@@ -5,7 +5,7 @@ import Foundation
 
 extension WorstCases {
   /// The worst cases of each rule with their commands, the recommendation, and what was not tried.
-  public var text: String {
+  package var text: String {
     var lines = [headline, ""]
     if !prices.isEmpty { lines += [Self.priceTitle] + TextTable(prices.map { [$0.rule, $0.text] }).lines + [""] }
     for rule in rules {

@@ -4,9 +4,9 @@ import ByzRunStore
 import ByzTopology
 
 /// What attackers can cost a topology under each of some rules and settings: the result of `byzsgd attack`.
-public struct WorstCases: Encodable, Sendable {
+package struct WorstCases: Encodable, Sendable {
   /// The result after the last step by which attacks are compared.
-  public enum Metric: String, Encodable, Sendable {
+  package enum Metric: String, Encodable, Sendable {
     case accuracy, loss
 
     /// A number that is larger for a worse `value`. Nil stands for a diverged model, which is the worst.
@@ -20,40 +20,40 @@ public struct WorstCases: Encodable, Sendable {
   }
 
   /// A run that completed or diverged.
-  public struct Run: Encodable, Sendable {
-    public let seed: UInt64
+  package struct Run: Encodable, Sendable {
+    package let seed: UInt64
     /// The metric; nil if the model diverged.
-    public let value: Double?
+    package let value: Double?
     /// The loss, if the metric is the accuracy.
-    public var loss: Double?
+    package var loss: Double?
     /// The lowest recall of any class, and that of `Result.attackedClass`; nil if the model reports none.
-    public var lowestRecall, attackedRecall: Double?
+    package var lowestRecall, attackedRecall: Double?
     /// The success rate of a targeted attack, from 0 to 1.
-    public let attackSuccess: Double?
+    package let attackSuccess: Double?
     /// The shell command that replays the run.
-    public let command: String
+    package let command: String
     /// Its run directory.
-    public let directory: String
+    package let directory: String
   }
 
   /// The runs of one attack on one rule, with one or more seeds.
-  public struct Result: Encodable, Sendable {
+  package struct Result: Encodable, Sendable {
     /// Nil for the runs without attack.
-    public let attack: String?
+    package let attack: String?
     /// Whether attackers also delay honest workers.
-    public let delays: Bool
+    package let delays: Bool
     /// The mean of the metric; nil if any run diverged.
-    public let value: Double?
+    package let value: Double?
     /// The mean loss, if the metric is the accuracy; nil unless all runs have a finite one.
-    public let loss: Double?
+    package let loss: Double?
     /// The class that an attack on one class aims at; nil for other attacks.
-    public let attackedClass: Int?
+    package let attackedClass: Int?
     /// The means of the runs' recalls, from 0 to 1.
-    public let lowestRecall, attackedRecall: Double?
+    package let lowestRecall, attackedRecall: Double?
     /// The mean success rate of a targeted attack, from 0 to 1.
-    public let attackSuccess: Double?
+    package let attackSuccess: Double?
     /// At least one, the worst first.
-    public let runs: [Run]
+    package let runs: [Run]
 
     /// Nil without `runs`.
     package init?(of runs: [Run], attack: String?, on attackedClass: Int? = nil, isDelayed: Bool, by metric: Metric) {
@@ -82,18 +82,18 @@ public struct WorstCases: Encodable, Sendable {
   }
 
   /// The results of one rule with one choice of settings. One is nil if its runs failed, or were not made.
-  public struct Rule: Encodable, Sendable {
+  package struct Rule: Encodable, Sendable {
     /// The rule, and then any settings that are compared, as in `mda, training.gather_every=2`.
-    public let rule: String
+    package let rule: String
     /// How many honest workers `worstWithDelays` delays; 0 if there is none, or if it delays servers' links instead.
-    public let delayedWorkers: Int
-    public let withoutAttack: Result?
+    package let delayedWorkers: Int
+    package let withoutAttack: Result?
     /// The worst attack by the mean of all seeds, where all honest momentums arrive. Attacks on one class do not count.
-    public let worst: Result?
+    package let worst: Result?
     /// The same where attackers also delay honest workers.
-    public let worstWithDelays: Result?
+    package let worstWithDelays: Result?
     /// All attacks that were tried, in both cases.
-    public let attacks: [Result]
+    package let attacks: [Result]
 
     package init(
       rule: String, delayedWorkers: Int = 0, withoutAttack: Result?, worst: Result?, worstWithDelays: Result?,
@@ -109,9 +109,9 @@ public struct WorstCases: Encodable, Sendable {
   }
 
   /// An attack, or the case with delays, that the topology does not permit.
-  public struct Omission: Encodable, Sendable {
-    public let name: String
-    public let reason: String
+  package struct Omission: Encodable, Sendable {
+    package let name: String
+    package let reason: String
 
     package init(name: String, reason: String) {
       self.name = name
@@ -120,25 +120,25 @@ public struct WorstCases: Encodable, Sendable {
   }
 
   /// The topology's name.
-  public let name: String
+  package let name: String
   /// Who attacks, such as "2 of 7 workers and 1 of 5 servers".
-  public let attackers: String
-  public let metric: Metric
+  package let attackers: String
+  package let metric: Metric
   /// The names of the classes, in the order of their numbers; empty if the program does not name them.
-  public let classes: [String]
+  package let classes: [String]
   /// The weighted average without attack, which shows what the rules cost; nil if its runs failed.
-  public let fedavg: Result?
-  public let rules: [Rule]
+  package let fedavg: Result?
+  package let rules: [Rule]
   /// The rule with the best worst case where all honest momentums arrive, and those that are not clearly worse. Empty
   /// if the worst case of every rule diverged, or if a run failed, so that a worst case is unknown.
-  public let best: [String]
+  package let best: [String]
   /// The only one of `best`; nil on a tie, and if nothing was compared.
-  public let recommended: String?
-  public let notApplicable: [Omission]
+  package let recommended: String?
+  package let notApplicable: [Omission]
   /// A sentence for each run that has no result.
-  public let failures: [String]
+  package let failures: [String]
   /// The path of the HTML report.
-  public let report: String
+  package let report: String
 
   package init(
     of topology: Topology, by metric: Metric, fedavg: Result? = nil, rules: [Rule], notApplicable: [Omission],
@@ -165,7 +165,7 @@ public struct WorstCases: Encodable, Sendable {
   }
 
   /// A sentence for each worst case or attack on one class that is worse than `limit`, a value of the metric.
-  public func violations(of limit: Double) -> [String] {
+  package func violations(of limit: Double) -> [String] {
     rules.flatMap { rule in
       let results =
         [rule.worst, rule.worstWithDelays].compactMap(\.self) + rule.attacks.filter { $0.attackedClass != nil }

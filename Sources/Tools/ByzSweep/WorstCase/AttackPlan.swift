@@ -9,12 +9,12 @@ import ByzTopology
 import Foundation
 
 /// All runs among which the search for the worst case chooses. Each is the user's topology with some options.
-public struct AttackPlan {
+package struct AttackPlan {
   /// The topology, as the user has named it.
-  public struct Source {
+  package struct Source {
     let path: String
     /// Arguments of `--set`.
-    public var assignments: [String]
+    package var assignments: [String]
     let code: [String]
     let consent: CodeConsent
 
@@ -23,7 +23,7 @@ public struct AttackPlan {
     ///   - assignments: arguments of `--set`.
     ///   - code: arguments of `--code`.
     ///   - consent: the Python files that may run, also those of the rules to compare.
-    public init(path: String, assignments: [String], code: [String], consent: CodeConsent) {
+    package init(path: String, assignments: [String], code: [String], consent: CodeConsent) {
       self.path = path
       self.assignments = assignments
       self.code = code
@@ -34,7 +34,7 @@ public struct AttackPlan {
     func assignments(with defence: Defence) -> [String] { assignments + ["faults=null"] + defence.assignments }
 
     /// The topology without faults, and with the Python files that may run.
-    public func honestTopology(with defence: Defence) throws(TopologyError) -> Topology {
+    package func honestTopology(with defence: Defence) throws(TopologyError) -> Topology {
       try topology(overriding: assignments(with: defence), faults: [])
     }
 
@@ -76,7 +76,7 @@ public struct AttackPlan {
   ///   - seeds: how many, at least 1, beginning with the topology's.
   ///   - includesDelays: whether to include the case in which attackers delay honest workers.
   /// - Throws: if a run without attack or an attack with the user's parameters is invalid, or no attack is possible.
-  public init(
+  package init(
     _ source: Source, described topology: Topology, defences: [Defence], attacks: [TriedAttack], limit: Int?,
     seeds: Int, includesDelays: Bool
   ) throws {

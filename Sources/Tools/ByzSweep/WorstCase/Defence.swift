@@ -3,7 +3,7 @@ import ByzSystem
 import ByzText
 
 /// A rule with settings, whose worst case `byzsgd attack` compares with those of others.
-public struct Defence: Hashable, Sendable {
+package struct Defence: Hashable, Sendable {
   /// A value of `training.aggregation`; nil for that of the topology.
   let rule: String?
   /// Arguments of `--set`.
@@ -21,7 +21,7 @@ public struct Defence: Hashable, Sendable {
   ///   - rules: values of `training.aggregation`; empty for the topology's rule.
   ///   - fields: the fields to compare, each with at least one value in YAML.
   /// - Throws: if a field cannot be compared or is repeated, or there are too many combinations.
-  public static func all(of rules: [String], with fields: [(name: String, values: [String])]) throws -> [Defence] {
+  package static func all(of rules: [String], with fields: [(name: String, values: [String])]) throws -> [Defence] {
     let rules: [String?] = rules.isEmpty ? [nil] : rules
     var all = rules.map { Defence(rule: $0, settings: []) }
     for (name, values) in fields {

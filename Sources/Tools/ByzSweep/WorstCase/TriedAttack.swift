@@ -3,9 +3,9 @@ import ByzProtocol
 import ByzTopology
 
 /// An attack that the search for the worst case tries: the last f nodes of one or both roles have the same fault.
-public struct TriedAttack: Hashable, Sendable {
+package struct TriedAttack: Hashable, Sendable {
   /// The fault's name, for servers alone with the prefix `server-`. Parameters that tell two attacks apart follow it.
-  public let name: String
+  package let name: String
   let roles: [Role]
   /// The fault, as in `--fault`.
   private let fault: String
@@ -18,14 +18,14 @@ public struct TriedAttack: Hashable, Sendable {
   }
 
   /// The attack of `all` with this name; nil if there is none. Parameters, as in `lock-out:label=3`, replace its own.
-  public init?(named name: String) {
+  package init?(named name: String) {
     guard let known = Self.all.first(where: { $0.name == name.prefix { $0 != ":" } }) else { return nil }
     let parameters = name.dropFirst(known.name.count)
     self = parameters.isEmpty ? known : TriedAttack(known.faultName + parameters, of: known.roles)
   }
 
   /// The attacks of workers, the strongest first, and then those of servers alone.
-  public static let all: [TriedAttack] = [
+  package static let all: [TriedAttack] = [
     .init("last-step"), .init("split-growth", of: [.worker, .server]), .init("lock-out"), .init("spare-public"),
     .init("equivocating-growth"),
     .init("resonant-inflation"), .init("resonant-growth"), .init("split-view", of: [.worker, .server]),
@@ -42,10 +42,10 @@ public struct TriedAttack: Hashable, Sendable {
   ]
 
   /// How many attacks `--quick` tries. Those that the model does not permit are not counted.
-  public static let quickCount = 5
+  package static let quickCount = 5
 
   /// The candidates for `--quick`: the attacks of workers, or those of servers if no worker may be Byzantine.
-  public static func quick(in quorums: Quorums) -> [TriedAttack] {
+  package static func quick(in quorums: Quorums) -> [TriedAttack] {
     all.filter { $0.roles.contains(.worker) == (quorums.workers.byzantine > 0) }
   }
 

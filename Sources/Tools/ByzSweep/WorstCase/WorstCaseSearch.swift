@@ -14,7 +14,7 @@ import Foundation
 /// 3. The worst two of each defence and case are repeated with the other seeds, and then any that is now the worst.
 ///
 /// Simulated runs are deterministic, so a search that is started again makes the same choices and reuses all results.
-public final class WorstCaseSearch {
+package final class WorstCaseSearch {
   private typealias Experiment = AttackPlan.Experiment
 
   private let plan: AttackPlan
@@ -34,7 +34,7 @@ public final class WorstCaseSearch {
   ///   - executable: the program `byzsgd`.
   ///   - display: shows progress and errors.
   /// - Throws: if `executable` cannot be read.
-  public init(
+  package init(
     _ plan: AttackPlan, by metric: WorstCases.Metric?, jobs: Int, directory: SweepDirectory,
     executable: String, display: Display
   ) throws {
@@ -53,7 +53,7 @@ public final class WorstCaseSearch {
   /// - Returns: nil after an interrupt.
   /// - Throws: if a run without attack fails, or lacks the metric.
   /// - Precondition: runs on the main thread.
-  public func run() throws -> WorstCases? {
+  package func run() throws -> WorstCases? {
     guard try sweep.supervising(runStages) else { return nil }
     let cases = results
     try replaceFile(at: "\(directory.path)/worst-case.json", with: JSON.text(of: cases))

@@ -1,7 +1,7 @@
 import ByzNumerics
 
 /// A problem with a formula for its gradients, without data files. Equal arguments give equal bits on every platform.
-public enum AnalyticProblem: Workload {
+package enum AnalyticProblem: Workload {
   /// The loss |theta - theta*|^2 / 2. The elements of theta* are random and approximately normal, of variance 1.
   ///
   /// A stochastic gradient is theta - theta* + `noise` * z / sqrt(batch), with z like theta*. So `noise` is the
@@ -15,7 +15,7 @@ public enum AnalyticProblem: Workload {
   case logistic(dimension: Int, examples: Int)
 
   /// One tensor.
-  public var tensors: [ParameterShape] {
+  package var tensors: [ParameterShape] {
     switch self {
     case .quadratic(let d, _): [ParameterShape(name: "theta", shape: [d], fanIn: d)]
     case .logistic(let d, _): [ParameterShape(name: "linear1.weight", shape: [1, d], fanIn: d)]
@@ -23,7 +23,7 @@ public enum AnalyticProblem: Workload {
   }
 
   /// The source of gradients. A logistic problem must have at least as many examples as the run has workers.
-  public func gradientSource(of worker: Int, in run: WorkloadRun) -> any GradientSource {
+  package func gradientSource(of worker: Int, in run: WorkloadRun) -> any GradientSource {
     switch self {
     case .quadratic(_, let noise):
       QuadraticGradientSource(
@@ -39,10 +39,10 @@ public enum AnalyticProblem: Workload {
   }
 
   /// The size of a logistic problem's test set.
-  public static let testExamples = 1_000
+  package static let testExamples = 1_000
 
   /// The evaluator: `testExamples` examples that no worker has, or the quadratic's formula, without accuracy.
-  public func evaluator(in run: WorkloadRun) -> any Evaluator {
+  package func evaluator(in run: WorkloadRun) -> any Evaluator {
     switch self {
     case .quadratic: QuadraticEvaluator(minimum: Quadratic.minimum(dimension: dimension, seed: run.seed))
     case .logistic:
@@ -59,10 +59,10 @@ public enum AnalyticProblem: Workload {
   }
 
   /// All settings of the problem.
-  public var digestInput: [String] { ["model analytic \(parts.name) \(dimension) \(parts.key) \(parts.value)"] }
+  package var digestInput: [String] { ["model analytic \(parts.name) \(dimension) \(parts.key) \(parts.value)"] }
 
   /// For example `model: {analytic: quadratic, dimension: 10, noise: 1.0}`.
-  public var yaml: [String] {
+  package var yaml: [String] {
     ["model: {analytic: \(parts.name), dimension: \(dimension), \(parts.key): \(parts.value)}"]
   }
 }

@@ -3,14 +3,14 @@ import ByzNumerics
 /// A predefined model: linear layers with a ReLU after each but the last, and softmax with cross-entropy as the loss.
 ///
 /// The flat vector of d parameters contains each layer's weight, then its bias.
-public enum Architecture: String, CaseIterable, Sendable {
+package enum Architecture: String, CaseIterable, Sendable {
   /// Logistic regression: 784-10, d = 7,850.
   case logistic
   /// A perceptron with a hidden layer: 784-100-10, d = 79,510.
   case mlp
 
   /// The numbers of inputs, hidden units and classes.
-  public var layerWidths: [Int] {
+  package var layerWidths: [Int] {
     switch self {
     case .logistic: [784, 10]
     case .mlp: [784, 100, 10]
@@ -18,7 +18,7 @@ public enum Architecture: String, CaseIterable, Sendable {
   }
 
   /// The parameter tensors, in the order of the flat vector.
-  public var parameters: [ParameterShape] {
+  package var parameters: [ParameterShape] {
     zip(layerWidths, layerWidths.dropFirst()).enumerated().flatMap { index, widths in
       let (inputs, outputs) = widths
       return [
@@ -31,7 +31,7 @@ public enum Architecture: String, CaseIterable, Sendable {
 
 extension [ParameterShape] {
   /// The total number of elements.
-  public var dimension: Int { reduce(0) { $0 + $1.count } }
+  package var dimension: Int { reduce(0) { $0 + $1.count } }
 
   /// Describes the tensor with the largest relative difference between two models; nil if they are equal up to
   /// rounding.
@@ -52,7 +52,7 @@ extension [ParameterShape] {
   /// `nn.Linear`.
   ///
   /// Equal seeds give equal bits on every platform, unlike PyTorch's own initialisation.
-  public func initialParameters(seed: UInt64) -> Vector {
+  package func initialParameters(seed: UInt64) -> Vector {
     var generator = SeededGenerator(seed: seed, path: [RandomPurpose.initialParameters])
     return Vector(uninitialized: dimension) { elements in
       var index = 0

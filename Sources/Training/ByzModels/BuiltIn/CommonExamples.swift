@@ -1,7 +1,7 @@
 import Synchronization
 
 /// Training examples that the workers of one process share, so that each directory is read once.
-public final class CommonExamples: Sendable {
+package final class CommonExamples: Sendable {
   typealias Examples = (dataset: Dataset, shares: [[Int]])
 
   private let loaded = Mutex<[String: Examples]>([:])
@@ -9,7 +9,7 @@ public final class CommonExamples: Sendable {
   package let session = String(UInt64.random(in: 0...UInt64.max))
 
   /// An empty cache.
-  public init() {}
+  package init() {}
 
   /// The examples in the directory `path`. `read` loads them at the first call.
   func examples(in path: String, reading read: () throws -> Examples) throws -> Examples {

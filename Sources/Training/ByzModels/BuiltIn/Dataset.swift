@@ -44,12 +44,12 @@ struct Dataset: Sendable {
 }
 
 /// An error in a data file.
-public struct DatasetError: Error, Equatable, CustomStringConvertible {
+package struct DatasetError: Error, Equatable, CustomStringConvertible {
   /// The path of the file.
-  public let file: String
+  package let file: String
   /// The problem, as a sentence without its subject.
-  public let problem: String
+  package let problem: String
 
   /// The path and the problem.
-  public var description: String { "\(file): \(problem)" }
+  package var description: String { "\(file): \(problem)" }
 }

@@ -5,20 +5,20 @@ import ByzText
 import Foundation
 
 /// A predefined network with its data set.
-public struct NeuralNetwork: Hashable, Sendable {
+package struct NeuralNetwork: Hashable, Sendable {
   /// The layers.
-  public let architecture: Architecture
+  package let architecture: Architecture
   /// The data set.
-  public let dataset: NamedDataset
+  package let dataset: NamedDataset
   /// The absolute path of the data directory. Nodes can have their own.
-  public let dataPath: String
+  package let dataPath: String
   /// How the training examples are divided among workers.
-  public let partition: DataPartition
+  package let partition: DataPartition
   /// The part of each share that its worker validates on and does not train on, from 0 to below 1.
-  public let validation: Double
+  package let validation: Double
 
   /// A network with the files of `dataset` in the directory `dataPath`.
-  public init(
+  package init(
     _ architecture: Architecture, on dataset: NamedDataset, in dataPath: String,
     sharing partition: DataPartition = .equal, holdingOut validation: Double = 0
   ) {
@@ -35,10 +35,10 @@ public struct NeuralNetwork: Hashable, Sendable {
 
 extension NeuralNetwork: Workload {
   /// The tensors of the architecture.
-  public var tensors: [ParameterShape] { architecture.parameters }
+  package var tensors: [ParameterShape] { architecture.parameters }
 
   /// The source of gradients on mini-batches of the worker's share.
-  public func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
+  package func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
     if !run.staysAtSite { try Ledger.admit(nil) }
     let path = run.dataPath ?? dataPath
     let source = try trainingSource(of: worker, in: run, path: path)
@@ -84,7 +84,7 @@ extension NeuralNetwork: Workload {
   }
 
   /// The worker's number of examples by class; nil for equal shares.
-  public func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? {
+  package func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? {
     if partition == .equal { return nil }
     let path = run.dataPath ?? dataPath
     let labels = try MNIST.labels(of: .training, in: path)
@@ -123,7 +123,7 @@ extension NeuralNetwork: Workload {
   }
 
   /// Rejects classes that the network lacks.
-  public func violation(of poison: Poison) -> String? {
+  package func violation(of poison: Poison) -> String? {
     let named: [Int] =
       switch poison {
       case .flippedLabels: []
@@ -136,7 +136,7 @@ extension NeuralNetwork: Workload {
   }
 
   /// The evaluator on the whole test set.
-  public func evaluator(in run: WorkloadRun) throws -> any Evaluator {
+  package func evaluator(in run: WorkloadRun) throws -> any Evaluator {
     let path = run.dataPath ?? dataPath
     let examples = try MNIST.load(.test, in: path)
     guard examples.count > 0 else { throw DatasetError(file: path, problem: "has no test examples") }
@@ -147,7 +147,7 @@ extension NeuralNetwork: Workload {
   }
 
   /// The missing data files: workers need the training examples, servers the test set.
-  public func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] {
+  package func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] {
     let training = Set(trainingPaths.map { $0 ?? dataPath })
     let test = Set(testPaths.map { $0 ?? dataPath })
     return training.union(test).sorted().flatMap { path in
@@ -159,13 +159,13 @@ extension NeuralNetwork: Workload {
   }
 
   /// The architecture with its length, the name of the data set, and the partition. Nodes do not compare data files.
-  public var digestInput: [String] {
+  package var digestInput: [String] {
     ["model \(architecture.rawValue) \(dimension)", "dataset \(dataset.rawValue)"] + partition.digestInput
       + (validation > 0 ? ["validation \(validation)"] : [])
   }
 
   /// For example `model: {architecture: mlp}`.
-  public var yaml: [String] {
+  package var yaml: [String] {
     [
       "model: {architecture: \(architecture.rawValue)}",
       "data: {dataset: \(dataset.rawValue), path: \(dataPath.yamlScalar), partition: \("\(partition)".yamlScalar)"
@@ -205,7 +205,7 @@ extension NeuralNetwork: WorkloadKind {
 }
 
 /// A data set that a topology can name. All have the files of MNIST, and are normalized as that is.
-public enum NamedDataset: String, CaseIterable, Sendable {
+package enum NamedDataset: String, CaseIterable, Sendable {
   /// Handwritten digits: 28 x 28 pixels, ten classes.
   case mnist
   /// Articles of clothing, of the same size and in ten classes. Source: Xiao, Rasul and Vollgraf, arXiv 1708.07747.
