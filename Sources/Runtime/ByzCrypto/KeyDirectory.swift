@@ -1,4 +1,5 @@
 import ByzSystem
+import ByzText
 import Glibc
 
 /// A directory of nodes' secret keys: `server-0.secret` and so on, each readable only by its owner.
@@ -55,7 +56,7 @@ package struct KeyDirectory: Sendable {
     let path = file(of: name)
     let descriptor: OwnedDescriptor
     do { descriptor = try OwnedDescriptor(path, options: .nonBlocking) } catch {
-      let hint = "; run byzsgd keys --node \(name), and send its public key to the others"
+      let hint = "; run \(executableName) keys --node \(name), and send its public key to the others"
       throw KeyFailure(
         description: "cannot read the secret key \(path): \(error)\(error == .noSuchFileOrDirectory ? hint : "")")
     }

@@ -2,6 +2,7 @@ import ByzProtocol
 import ByzPythonBridge
 import ByzRunStore
 import ByzSystem
+import ByzText
 import ByzTopology
 import ByzTransport
 import Foundation
@@ -138,7 +139,7 @@ final class Watchdog {
     log.logger.notice(
       """
       this node was restarted, and with n_ps <= 3 f_ps the servers cannot agree to start over from their checkpoints. \
-      If all nodes wait for each other, stop them, and continue with byzsgd resume
+      If all nodes wait for each other, stop them, and continue with \(executableName) resume
       """)
   }
 }

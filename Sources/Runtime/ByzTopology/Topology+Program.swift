@@ -89,10 +89,11 @@ extension Topology {
     }
     guard model.loop.mayEndEarly, !knowsSteps else { return nil }
     if isFlowerApp {
-      return "training.steps: missing; write the app's number of rounds, which byzsgd describe TOPOLOGY prints"
+      return
+        "training.steps: missing; write the app's number of rounds, which \(executableName) describe TOPOLOGY prints"
     }
     return "training.steps: missing; a program that calls byzsgd.join runs as long as the topology says. "
-      + "byzsgd describe TOPOLOGY prints the value that equals the script alone"
+      + "\(executableName) describe TOPOLOGY prints the value that equals the script alone"
   }
 
   /// The arguments that the program gets at `nodes`, a line for each different list; empty if there are none.

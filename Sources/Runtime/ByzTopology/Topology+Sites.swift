@@ -38,7 +38,7 @@ extension Topology {
   /// What to do for the operator of a worker that hears from too few servers. It cannot know whether they have ended.
   package static let adviceAfterMissedEnd =
     "if the other sites have completed the run, stop your nodes, ask any partner for the exported model, "
-    + "and check that file with byzsgd verify"
+    + "and check that file with \(executableName) verify"
 
   /// The data directory of the nodes that have none of their own; nil for a model without data.
   package var commonDataPath: String? { model.python?.dataPath ?? (model as? NeuralNetwork)?.dataPath }

@@ -4,6 +4,7 @@ import ByzCrypto
 import ByzModels
 import ByzProtocol
 import ByzPythonBridge
+import ByzText
 
 /// A validated description of a run.
 ///
@@ -244,8 +245,9 @@ extension Topology {
   /// Why real nodes cannot sign; nil if they can, or need not.
   package var signatureProblem: String? {
     guard areVectorsSigned, security == .none else { return nil }
-    return "nodes of the agreed protocol need keys to sign: make them with byzsgd keys (add --site if others take "
-      + "part), and do not set security: none. To train without signatures, set protocol: paper"
+    return
+      "nodes of the agreed protocol need keys to sign: make them with \(executableName) keys (add --site if others "
+      + "take part), and do not set security: none. To train without signatures, set protocol: paper"
   }
 
   /// Whether `training.steps` is final.

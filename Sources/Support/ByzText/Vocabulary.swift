@@ -8,7 +8,8 @@ package enum Vocabulary: String {
     switch self {
     case .command:
       [
-        "verdict": "save the model with 'byzsgd export', and judge it with 'byzsgd evaluate --require'"
+        "verdict":
+          "save the model with '\(executableName) export', and judge it with '\(executableName) evaluate --require'"
       ]
     case .field:
       [
@@ -55,7 +56,7 @@ package enum Vocabulary: String {
     switch path {
     case "epochs", "training.epochs", "training.num_epochs", "training.max_epochs", "training.num_train_epochs":
       "a run counts steps: set training.steps to epochs x examples of one worker / (batch x local_steps). For a script "
-        + "with its own loop, byzsgd describe prints the steps"
+        + "with its own loop, \(executableName) describe prints the steps"
     case "training.local_epochs":
       "a run counts steps: set training.local_steps to local epochs x examples of one worker / batch"
     case "training.optimizer", "training.scheduler":

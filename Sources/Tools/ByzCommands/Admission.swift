@@ -96,7 +96,8 @@ package struct Admission {
     try checkingUsage { try SiteKeys(site: site, topology: path, directory: keys()).checkSecrets(in: topology) }
     if let node = topology.quorums.nodeIDs.first(where: { topology.nodes[$0]?.publicKey == nil }) {
       throw UsageFailure(
-        description: "\(path): \(node) has no public key; add the file of its site with byzsgd keys --import")
+        description: "\(path): \(node) has no public key; add the file of its site with \(executableName) keys --import"
+      )
     }
   }
 

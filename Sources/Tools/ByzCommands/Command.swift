@@ -34,7 +34,7 @@ extension Command {
         String($0).sanitized(atMost: 4_000)
       }
       let message = lines.joined(separator: "\n")
-      if !ResultFile.write(.error, message) { note("byzsgd: \(message)") }
+      if !ResultFile.write(.error, message) { note("\(executableName): \(message)") }
       status = exitStatus(after: error)
     }
     throw ExitCode(status)

@@ -8,13 +8,13 @@ import ByzTransport
 
 package struct RootCommand: ParsableCommand {
   package static let configuration = CommandConfiguration(
-    commandName: "byzsgd", abstract: "Federated learning without a trusted server.",
+    commandName: executableName, abstract: "Federated learning without a trusted server.",
     discussion: """
       ByzSGD trains one model on several machines, even if some of them are Byzantine: they may crash, lie or collude. \
       Workers hold the data, and servers each keep a copy of the model. A YAML file, the topology, describes the model \
       and these nodes. To train an installed example, run:
 
-        byzsgd launch topologies/mnist.yaml
+        \(executableName) launch topologies/mnist.yaml
       """,
     version: """
       \(Version.current)
@@ -55,7 +55,7 @@ package struct RootCommand: ParsableCommand {
   package static func main() {
     let word = programArguments.dropFirst().first { $0 != "help" }
     if let word, let problem = problem(withCommand: word) {
-      note("byzsgd: \(problem)")
+      note("\(executableName): \(problem)")
       exit(withError: ExitCode(ExitStatus.usage))
     }
     runProgram()
@@ -66,6 +66,7 @@ package struct RootCommand: ParsableCommand {
     let commands = configuration.subcommands.map { $0.configuration }
     if word.hasPrefix("-") || commands.contains(where: { $0.commandName == word }) { return nil }
     let names = commands.filter(\.shouldDisplay).compactMap(\.commandName)
-    return Vocabulary.command.problem(withUnknown: word.shown(), among: names, otherwise: "byzsgd --help lists all")
+    return Vocabulary.command.problem(
+      withUnknown: word.shown(), among: names, otherwise: "\(executableName) --help lists all")
   }
 }

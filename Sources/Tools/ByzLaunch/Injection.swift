@@ -95,7 +95,7 @@ package struct Injection {
 
   private var notRunning: RunDirectoryFailure {
     let run = RunDirectory.shown(directory.path).shellQuoted
-    let advice = "byzsgd resume \(run) continues the run"
+    let advice = "\(executableName) resume \(run) continues the run"
     guard directory.readSummary() == nil else { return RunDirectoryFailure(description: "the run is over; \(advice)") }
     guard let record = try? directory.readLaunchRecord(),
       let host = record.hosts.first(where: { $0.nodes.contains(node) })

@@ -62,14 +62,16 @@ package struct Ledger: Sendable, Equatable {
       }
       throw Failure(
         description: "the ledger \(limited.name) has a limit, so each run must say which data it uses: set "
-          + "\(variable)=\(limited.name), or make a ledger for other data with byzsgd ledger NAME --limit none")
+          + "\(variable)=\(limited.name), or make a ledger for other data with \(executableName) "
+          + "ledger NAME --limit none"
+      )
     }
     let ledger = try Ledger(named: name)
     guard ledger.exists || name == defaultName && !all.contains(where: \.hasLimit) else {
       let others = all.isEmpty ? "" : ", only \(all.map(\.name).joined(separator: ", "))"
       throw Failure(
         description: "\(variable): there is no ledger \(ledger.path)\(others); for data that have none yet, make it "
-          + "with byzsgd ledger \(name) --limit EPSILON --examples COUNT")
+          + "with \(executableName) ledger \(name) --limit EPSILON --examples COUNT")
     }
     return ledger
   }

@@ -64,7 +64,7 @@ extension DataNames {
       let start = zip(own, theirs).prefix { $0 == $1 }.count
       return "its \(kind) are \(Self.shown(theirs)), but here they are \(Self.shown(own)), which differs from number "
         + "\(start) on; give your data the file's \(kind) in that order, pass them as \(kind)= in the program, and run "
-        + "byzsgd describe if the topology lists others"
+        + "\(executableName) describe if the topology lists others"
     }
     return nil
   }

@@ -99,6 +99,6 @@ extension ProgramSource {
       + "which {index} is the worker's number.\n  in a topology: model: "
       + "{\(Self.flowerApp(directory: directory, scripts: scripts).yaml.joined(separator: ", "))}\n"
       + "  to try it, with --sandbox if others have written it: "
-      + "byzsgd try \(directory.shellQuoted) \(options.joined(separator: " "))"
+      + "\(executableName) try \(directory.shellQuoted) \(options.joined(separator: " "))"
   }
 }

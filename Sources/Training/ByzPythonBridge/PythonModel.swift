@@ -310,7 +310,7 @@ extension PythonModel: WorkloadKind {
     if model["tensors"].value == nil {
       for key in ["loss", "optimizer", "loop", "statistics", "columns", "classes"] where model[key].value != nil {
         model[key].report(
-          "has no effect without tensors; leave it out, or run byzsgd describe, which writes all of them")
+          "has no effect without tensors; leave it out, or run \(executableName) describe, which writes all of them")
       }
     } else {
       let statistics = shapes(in: model["statistics"])

@@ -130,7 +130,7 @@ final class PythonWorker {
     if run.common != nil, model.hasOwnOptimizer, let previousStart, previousStart != model.program.starts {
       sample.warnings.append(
         "its process was restarted, and a simulation saves no state, so its optimizer and local layers have begun "
-          + "anew; byzsgd launch would keep them")
+          + "anew; \(executableName) launch would keep them")
     }
     previousStart = model.program.starts
     if draw == 0 { sample.resets = newResets(in: answer) }

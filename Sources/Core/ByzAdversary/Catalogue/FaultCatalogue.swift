@@ -146,7 +146,7 @@ package enum FaultCatalogue {
 
   /// A sentence that says why `node` cannot have `fault`; nil if it can.
   package static func violation(of fault: FaultSpecification, on node: NodeID) -> String? {
-    let possible = "byzsgd faults lists the faults"
+    let possible = "\(executableName) faults lists the faults"
     for part in fault.parts {
       guard let description = named(part.name) else {
         let isJoined = part.name.isEmpty || part.name.contains("+") || part.name.contains(",")

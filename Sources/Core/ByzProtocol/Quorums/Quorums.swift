@@ -1,4 +1,5 @@
 import ByzAggregation
+import ByzText
 
 /// The numbers of servers and workers, and their bounds.
 ///
@@ -286,7 +287,7 @@ extension Quorums {
   private func synchronyWarnings(_ settings: ProtocolSettings) -> [String] {
     let bound = "Delta = \(settings.deltaMilliseconds) ms (quorum.delta_ms)"
     let lost = canCatchUp ? "" : "; a server that resumes alone cannot catch up while f_ps are silent"
-    let restarts = "; if more nodes restart than may fail, the run needs byzsgd resume"
+    let restarts = "; if more nodes restart than may fail, the run needs \(executableName) resume"
     let collusion = "; a server that colludes with workers can ruin the model even without delays"
     return [
       ("w", "worker", workers, "the aggregate"),

@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzSystem
+import ByzText
 import ByzTopology
 
 /// What `collect` has missed. A partner can withhold files or present old ones, so the directory keeps this for those
@@ -13,7 +14,7 @@ struct CollectionGaps: Codable {
     if nodes.isEmpty { return [] }
     return [
       "the collected run is incomplete: files of \(nodes.joined(separator: ", ")) are missing, or are from before "
-        + "the end of the run; ask their own sites for a new archive of byzsgd pack"
+        + "the end of the run; ask their own sites for a new archive of \(executableName) pack"
     ]
   }
 }

@@ -223,8 +223,9 @@ extension RunDirectory {
       throw RunDirectoryFailure(
         description: error.isMissing
           ? "\(path) is not a run directory: there is no topology.yaml in it. Name the directory that the run was "
-            + "written to. If its nodes were started by hand, first run byzsgd collect TOPOLOGY SITE=DIRECTORY, or "
-            + "for the nodes of one site pass --topology TOPOLOGY --site SITE to byzsgd export or evaluate"
+            + "written to. If its nodes were started by hand, first run \(executableName) collect TOPOLOGY "
+            + "SITE=DIRECTORY, or for the nodes of one site pass --topology TOPOLOGY --site SITE "
+            + "to \(executableName) export or evaluate"
           : "cannot read \(topology): \(error)")
     }
     guard let text = String(validating: data, as: UTF8.self) else {

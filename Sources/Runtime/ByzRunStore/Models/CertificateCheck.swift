@@ -74,7 +74,8 @@ package struct CertificateCheck: Encodable {
   private mutating func check(_ signed: SignedTerms?, in topology: Topology, _ program: SealedProgram?) throws {
     guard let signed else {
       if program == nil { return }
-      throw Failure(description: "the certificate covers no program, since its run had no keys of byzsgd keys --site")
+      throw Failure(
+        description: "the certificate covers no program, since its run had no keys of \(executableName) keys --site")
     }
     guard signed == SignedTerms(of: topology, files: signed.files) else {
       throw Failure(

@@ -1,5 +1,6 @@
 import ByzPythonBridge
 import ByzSystem
+import ByzText
 
 /// What the metadata of an exported file say. Documentation/reference/model-files.md defines them.
 ///
@@ -26,11 +27,12 @@ struct ExportMetadata {
   init(_ header: Safetensors.Header) throws(Failure) {
     var metadata = header.metadata
     guard metadata["node"] == nil else {
-      throw Failure(description: "it is a file of one node; convert it with byzsgd export RUN FILE --node ID")
+      throw Failure(
+        description: "it is a file of one node; convert it with \(executableName) export RUN FILE --node ID")
     }
     metadata[Safetensors.checksumKey] = nil
     guard let version = metadata.removeValue(forKey: Self.versionKey) else {
-      throw Failure(description: "it has no export_version; write it with byzsgd export RUN FILE")
+      throw Failure(description: "it has no export_version; write it with \(executableName) export RUN FILE")
     }
     if version != Self.version {
       throw Failure(description: "it has export_version \(ExactText(version)); use the byzsgd that wrote it")
@@ -70,7 +72,8 @@ struct ExportMetadata {
   }
 
   private static func invalid(_ key: ExactText) -> Failure {
-    Failure(description: "the entry \(key) of its metadata is missing, or is not one that byzsgd export writes")
+    Failure(
+      description: "the entry \(key) of its metadata is missing, or is not one that \(executableName) export writes")
   }
 
   private static func take<Value>(

@@ -8,7 +8,8 @@ import ByzTopology
 
 extension ExportedFile {
   package static let certificateHint =
-    "the file has signatures; byzsgd verify FILE TOPOLOGY, with the topology of its run, says whether they certify it"
+    "the file has signatures; \(executableName) verify FILE TOPOLOGY, with the topology of its run, "
+    + "says whether they certify it"
 
   /// The hash of the global model in hexadecimal.
   package func modelHash() throws -> String { try commonHash().bytes.hexadecimal }
@@ -59,7 +60,7 @@ extension ExportedFile {
       if lacking.isEmpty { continue }
       lines.append(
         "the file lacks the \(role) tensors \(DataNames.shown(lacking)), so whatever loads it must supply them; "
-          + "byzsgd export RUN FILE PROGRAM\(option) adds them")
+          + "\(executableName) export RUN FILE PROGRAM\(option) adds them")
     }
     lines.append("model hash: \(try modelHash())")
     switch isCertified {
@@ -68,7 +69,8 @@ extension ExportedFile {
     case false?: lines.append("the file has too few signatures for a certificate")
     case true?:
       lines.append(
-        "the file has a certificate; check it with byzsgd verify FILE TOPOLOGY, with the topology of its run")
+        "the file has a certificate; check it with \(executableName) verify FILE TOPOLOGY, with the topology of its run"
+      )
     }
     if let hash = try hashOfAllTensors() {
       lines.append("hash of all tensors: \(hash)")

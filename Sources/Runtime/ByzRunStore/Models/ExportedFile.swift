@@ -71,7 +71,7 @@ package struct ExportedFile {
       let name = ExactText(tensor.name)
       if !metadata.added.contains(name), metadata.frozen[name] != nil || metadata.local.contains(name) {
         let option = metadata.local.contains(name) ? " --local" : ""
-        throw file.malformed("it lacks \(name); write it again with byzsgd export RUN FILE PROGRAM\(option)")
+        throw file.malformed("it lacks \(name); write it again with \(executableName) export RUN FILE PROGRAM\(option)")
       }
       _ = try file.modelRange([tensor])
     }

@@ -46,7 +46,8 @@ package struct InitialModel {
     let file: ExportedFile
     do { file = try ExportedFile(path: path) } catch {
       let nodes = topology.model.hasPlaceholders ? "server and worker" : "server"
-      throw Failure(description: "initial_model: \(error); each \(nodes) needs a file that byzsgd export wrote")
+      throw Failure(
+        description: "initial_model: \(error); each \(nodes) needs a file that \(executableName) export wrote")
     }
     // Errors of the program keep their exit status.
     do { return try read(file) } catch let error as Safetensors.Malformed {

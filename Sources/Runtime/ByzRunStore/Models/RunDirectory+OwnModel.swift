@@ -45,10 +45,10 @@ extension RunDirectory {
     }
     problems.append(
       "\(path) has no model of \(Self.list(nodes)). A worker gets one at the end of the run, and keeps it on its host. "
-        + "So export it on that host, or after byzsgd collect --kubernetes. "
-        + "If the run is still going on, restart a stopped worker with byzsgd node --resume. "
+        + "So export it on that host, or after \(executableName) collect --kubernetes. "
+        + "If the run is still going on, restart a stopped worker with \(executableName) node --resume. "
         + "If it has missed the end, ask the other sites for their servers' directories, and export the result of "
-        + "byzsgd collect")
+        + "\(executableName) collect")
     throw RunDirectoryFailure(description: problems.joined(separator: "\n"))
   }
 

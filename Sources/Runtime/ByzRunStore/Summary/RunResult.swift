@@ -136,7 +136,10 @@ package struct RunResult: Equatable {
       outcome = .stopped
       reasons =
         sentences(left) + sentences(stopped).prefix(1)
-        + ["too few workers remain; the run can be exported (byzsgd export) and resumed (byzsgd resume)"]
+        + [
+          "too few workers remain; the run can be exported (\(executableName) export) and resumed "
+            + "(\(executableName) resume)"
+        ]
     } else {
       let interrupted = ids.filter { isHonest($0) && nodeOutcomes[$0]?.isInterrupted == true }
       outcome = interrupted.isEmpty ? .failed : .interrupted
@@ -157,7 +160,8 @@ package struct RunResult: Equatable {
     let unmoved =
       "the model never moved: its trained parameters are those of step 0; check that the learning rate is above 0, "
       + "that the loss depends on them, and that the optimizer has them and skips no steps"
-    let uncertified = "too few servers have signed the final model; byzsgd export writes it without a certificate"
+    let uncertified =
+      "too few servers have signed the final model; \(executableName) export writes it without a certificate"
     return isUnmoved ? [unmoved] : finalModel == .uncertified ? [uncertified] : []
   }
 

@@ -116,7 +116,8 @@ extension Field {
   fileprivate func publicKey() -> PublicKey? {
     guard let text = text() else { return nil }
     if let key = PublicKey(text) { return key }
-    return fail("must be what byzsgd keys prints, in double quotes: ed25519- and 40 characters, not '\(text.shown())'")
+    return fail(
+      "must be what \(executableName) keys prints, in double quotes: ed25519- and 40 characters, not '\(text.shown())'")
   }
 
   func check(_ id: NodeID, in quorums: Quorums) {

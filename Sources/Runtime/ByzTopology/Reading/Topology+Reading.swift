@@ -2,6 +2,7 @@ import ByzAggregation
 import ByzModels
 import ByzProtocol
 import ByzSchema
+import ByzText
 
 enum TopologyKey: String, CaseIterable {
   case name
@@ -58,7 +59,7 @@ extension Topology {
       throw tree.origin.error("a topology is a mapping with keys such as name, model and training, not \(tree.shown)")
     }
     if let axes = entries.first(where: { $0.key == "axes" }) {
-      throw axes.origin.error("this is a grid and not a topology; run it with byzsgd sweep")
+      throw axes.origin.error("this is a grid and not a topology; run it with \(executableName) sweep")
     }
     return tree
   }

@@ -57,14 +57,14 @@ package struct TopologyFile {
     if let known { return known }
     if path.hasSuffix(".py") {
       throw TopologyError(problems: [
-        "\(path) is a Python program, not a topology: train it alone with byzsgd try \(path), or name it in a topology "
-          + "with model: {python: ...}. Add --sandbox if others have written it"
+        "\(path) is a Python program, not a topology: train it alone with \(executableName) try \(path), or name it in "
+          + "a topology with model: {python: ...}. Add --sandbox if others have written it"
       ])
     }
     if case let app = ProgramSource(named: realPath(path)), app.isFlowerApp, access(app.mainFiles[0], F_OK) == 0 {
       throw TopologyError(problems: [
-        "\(path) is not a topology: train a Flower app alone with byzsgd try \(path), or name it in a topology with "
-          + "model: {flower: ...}. Add --sandbox if others have written it"
+        "\(path) is not a topology: train a Flower app alone with \(executableName) try \(path), or name it in a "
+          + "topology with model: {flower: ...}. Add --sandbox if others have written it"
       ])
     }
     var status = stat()

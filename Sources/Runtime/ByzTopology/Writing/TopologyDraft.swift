@@ -3,6 +3,7 @@ import ByzModels
 import ByzProtocol
 import ByzPythonBridge
 import ByzSchema
+import ByzText
 import Foundation
 import Yams
 
@@ -45,7 +46,8 @@ extension TopologyDraft {
       let section = root?.field("\(role.rawValue)s")
       guard let list = section?.value.field("nodes")?.value.sequence else {
         throw Origin.line(section?.key.mark?.line ?? 1, of: path).error(
-          "\(role.rawValue)s: list the nodes with their addresses to give them keys; byzsgd init writes such a topology"
+          "\(role.rawValue)s: list the nodes with their addresses to give them keys; "
+            + "\(executableName) init writes such a topology"
         )
       }
       for node in list {
@@ -72,7 +74,7 @@ extension TopologyDraft {
         Tree.nullWords.contains(value.string)
       {
         throw Origin.line(empty.key.mark?.line ?? 1, of: path).error(
-          "public_key is empty; remove it, so that byzsgd keys can write it, or give \(id)'s key")
+          "public_key is empty; remove it, so that \(executableName) keys can write it, or give \(id)'s key")
       }
       guard let insertion = lines.insertion(of: ["\(field): \"\(key)\""], behind: "id", in: entry) else {
         throw Origin.line(entry.field("id")?.value.mark?.line ?? 1, of: path).error(

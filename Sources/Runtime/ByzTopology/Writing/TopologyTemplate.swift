@@ -210,7 +210,7 @@ extension TopologyTemplate {
     return """
       # \(servers) servers and \(workers) workers train \(subject). Documentation/reference/topology.md explains every \
       field, and
-      # byzsgd check says what this topology guarantees. All nodes need the same file, keys included.
+      # \(executableName) check says what this topology guarantees. All nodes need the same file, keys included.
       name: \(name.yamlScalar)
       seed: 1
       protocol: \(Self.kind(tolerating: byzantineServers))

@@ -9,10 +9,11 @@ struct CollectCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "collect", abstract: "Gather the files of nodes into one run directory.",
     discussion: """
-      If you have started the nodes with byzsgd node, each host has only a part of the run. Copy their run directories \
-      here, or unpack what other sites have made with byzsgd pack, and combine them for report and export:
+      If you have started the nodes with \(executableName) node, each host has only a part of the run. Copy their run \
+      directories here, or unpack what other sites have made with \(executableName) pack, and combine them for report \
+      and export:
 
-        byzsgd collect topology.yaml alpha=from-alpha beta=from-beta --run-directory run
+        \(executableName) collect topology.yaml alpha=from-alpha beta=from-beta --run-directory run
 
       Name the site that each directory comes from, and pass your own copy of the topology. Only that site's nodes are \
       taken from the directory. Nodes that are missing or did not reach the last step count as lost.
@@ -94,7 +95,8 @@ struct CollectCommand: Command {
     }
     let count = cluster.nodes.count - failures.count
     let status = try finish(
-      printing: "\(shown): the files of \(count) nodes; for their newest model: byzsgd export \(shown.shellQuoted) "
+      printing:
+        "\(shown): the files of \(count) nodes; for their newest model: \(executableName) export \(shown.shellQuoted) "
         + "model.safetensors\n")
     return failures.isEmpty ? status : ExitStatus.failed
   }

@@ -29,7 +29,10 @@ extension KeysCommand {
     for warning in draft.toleranceWarnings { note("warning: \(warning)") }
     let missing = try exchange.missingSites()
     if missing.isEmpty { return try showTerms(of: path, for: exchange, savingIn: directory) }
-    try say("the keys of \(list(missing)) are missing; add them with: byzsgd keys \(path.shellQuoted) --import FILE...")
+    try say(
+      "the keys of \(list(missing)) are missing; add them with: "
+        + "\(executableName) keys \(path.shellQuoted) --import FILE..."
+    )
   }
 
   private func showTerms(of path: String, for exchange: SiteKeys, savingIn directory: KeyDirectory) throws {

@@ -4,6 +4,7 @@ import ByzLaunch
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
+import ByzText
 import ByzTopology
 import Foundation
 
@@ -16,13 +17,13 @@ struct KeysCommand: Command {
 
       If all nodes are yours, this creates the missing keys, and adds the public ones to the topology:
 
-        byzsgd keys topology.yaml
+        \(executableName) keys topology.yaml
 
       Organisations that do not trust each other each create their own keys, and send the file SITE.pub to one of \
       them. That site concatenates the files, and all import the result:
 
-        byzsgd keys topology.yaml --site alpha
-        byzsgd keys topology.yaml --import all.pub
+        \(executableName) keys topology.yaml --site alpha
+        \(executableName) keys topology.yaml --import all.pub
 
       Once the topology has all keys, both commands print a hash of the terms, which are the topology, the keys and \
       the program. Compare this hash with every other site before you launch. Neither command executes the program. \

@@ -12,7 +12,7 @@ struct LedgerCommand: Command {
       Each run with differential privacy (training.privacy) spends part of a privacy budget, epsilon. A ledger records \
       the total that all runs on one data set have spent, and can limit it:
 
-        byzsgd ledger patients --limit 8 --examples 5000
+        \(executableName) ledger patients --limit 8 --examples 5000
 
       A run uses the ledger named by the environment variable BYZSGD_LEDGER, or else the one called default. If that \
       ledger has a limit, the site computes only differentially private gradients, whatever the topology says.

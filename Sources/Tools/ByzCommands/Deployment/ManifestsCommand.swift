@@ -19,9 +19,9 @@ struct ManifestsCommand: Command {
       the other objects without losing the run. This command contacts no cluster, and does not execute your Python \
       files.
 
-      If your keys come from byzsgd keys --site, this command and each pod accept only the terms (topology, keys and \
-      program) that you compared with the other sites. Pods cannot create a sandbox, so a site's program needs \
-      --no-sandbox.
+      If your keys come from \(executableName) keys --site, this command and each pod accept only the terms (topology, \
+      keys and program) that you compared with the other sites. Pods cannot create a sandbox, so a site's program \
+      needs --no-sandbox.
       """)
 
   @OptionGroup var options: TopologyOptions

@@ -15,7 +15,7 @@ extension NodeCommand {
     // Nodes that took part in the same runs suggest the same id.
     var number = 2
     while isUsed("run-\(number)") { number += 1 }
-    let command = ["byzsgd"] + programArguments.dropFirst() + ["--set", "run_id=run-\(number)"]
+    let command = [executableName] + programArguments.dropFirst() + ["--set", "run_id=run-\(number)"]
     return "\(node) has already signed vectors of a run of this topology, and will not sign these steps again. To "
       + "continue that run, pass its directory with --run-directory and --resume. A new run needs a new id, the same "
       + "at all nodes. Sites write it into run_id of their topologies, and compare the terms again. If all "

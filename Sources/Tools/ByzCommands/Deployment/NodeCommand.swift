@@ -19,13 +19,14 @@ struct NodeCommand: Command {
     discussion: """
       Use this instead of launch if you start the nodes yourself:
 
-        byzsgd node server-0 topology.yaml --run-directory run --resume
+        \(executableName) node server-0 topology.yaml --run-directory run --resume
 
-      The topology must have an address for every server; byzsgd init writes these. Nodes can start in any order. With \
-      --resume, any number of them can be restarted at any time.
+      The topology must have an address for every server; \(executableName) init writes these. Nodes can start in any \
+      order. With --resume, any number of them can be restarted at any time.
 
-      If its key comes from byzsgd keys --site, the node accepts only the terms (topology, keys and program) that you \
-      compared with the other sites, and runs the program in a sandbox. It needs the file terms.txt beside its key.
+      If its key comes from \(executableName) keys --site, the node accepts only the terms (topology, keys and \
+      program) that you compared with the other sites, and runs the program in a sandbox. It needs the file terms.txt \
+      beside its key.
 
       Exit status, if a restart may help:
         75   the host lacks something, such as disk space, data or a port
@@ -223,7 +224,7 @@ struct NodeCommand: Command {
     if resume { try checkingUsage { try directory.checkNoLaterCheckpoints(of: node, in: topology) } }
     try require(
       withOthers || !directory.isOver(topology),
-      "the other nodes have already completed the run; to train for more steps: byzsgd resume "
+      "the other nodes have already completed the run; to train for more steps: \(executableName) resume "
         + "\(RunDirectory.shown(directory.path)) --set training.steps=...")
   }
 

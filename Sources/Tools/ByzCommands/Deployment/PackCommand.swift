@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzRunStore
 import ByzSystem
+import ByzText
 import Foundation
 
 struct PackCommand: Command {
@@ -8,9 +9,9 @@ struct PackCommand: Command {
     commandName: "pack", abstract: "Archive a run's files for sharing with other sites.",
     discussion: """
       A run directory is private: it contains your program's output, exceptions and files. Send partners this archive \
-      instead, which they unpack for byzsgd collect:
+      instead, which they unpack for \(executableName) collect:
 
-        byzsgd pack runs/joint beta.tar
+        \(executableName) pack runs/joint beta.tar
 
       The archive contains your nodes' protocol records and checkpoints, your workers' training losses, and your \
       servers' test metrics.

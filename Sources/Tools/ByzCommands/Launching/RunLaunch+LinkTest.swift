@@ -4,6 +4,7 @@ import ByzNode
 import ByzProtocol
 import ByzReport
 import ByzSystem
+import ByzText
 import ByzTopology
 import ByzTransport
 import Foundation
@@ -57,7 +58,7 @@ extension RunLaunch {
       "--test-links needs TCP addresses")
     let keys = try admission().keys()
     for node in nodes {
-      try require(!keys.isInUse(by: node), "\(node) is running; byzsgd status shows its links")
+      try require(!keys.isInUse(by: node), "\(node) is running; \(executableName) status shows its links")
     }
     let links = try nodes.map { node in
       (node, try Transport(of: node, in: topology, keys.secretKey(of: "\(node)"), terms: terms.hash, isTest: true))

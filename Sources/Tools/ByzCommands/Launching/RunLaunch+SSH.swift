@@ -110,7 +110,7 @@ extension RunLaunch {
     let nodeGroup = try RemoteNodes(
       topology, in: directory, record, program: tried.program,
       orders: RemoteNodes.Orders(tried.upload, keys: keys, after: tried.results), display: display)
-    let follow = "byzsgd follow \(RunDirectory.shown(directory.path).shellQuoted)"
+    let follow = "\(executableName) follow \(RunDirectory.shown(directory.path).shellQuoted)"
     if record.isDetached && !options.hosts.detach && !options.terminal.quiet {
       display.show("Ctrl-C stops the run. If this command ends in another way, the nodes continue: \(follow)")
     }
@@ -149,6 +149,6 @@ extension RunLaunch {
     try require(
       reason == nil,
       "the run in \(path) \(reason ?? ""); stop it first: "
-        + "byzsgd follow --stop \(path.shellQuoted)\(options.hosts.reach.argumentsText)")
+        + "\(executableName) follow --stop \(path.shellQuoted)\(options.hosts.reach.argumentsText)")
   }
 }

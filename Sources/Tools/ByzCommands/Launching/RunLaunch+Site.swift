@@ -4,12 +4,13 @@ import ByzNode
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
+import ByzText
 import ByzTopology
 import Foundation
 
 /// What a launcher does in addition if it runs only one site's nodes.
 extension RunLaunch {
-  static let missingTerms = "your keys have no terms; run byzsgd keys TOPOLOGY --site NAME"
+  static let missingTerms = "your keys have no terms; run \(executableName) keys TOPOLOGY --site NAME"
 
   func checkOwnKeys() throws {
     // Without all keys, only a draft can be read.
@@ -43,8 +44,8 @@ extension RunLaunch {
       try require(
         !RestartRecord.mayHaveSigned(in: keys.signingRecords(of: "\(node)"), run: topology.digestText),
         "\(topologyPath): \(node) has already signed vectors of the run \(topology.runName), and signing its steps "
-          + "again would look like an attack. Continue that run with byzsgd resume. For a new run, all sites write a "
-          + "new id into their topology, as in run_id: second-run, and compare the terms again")
+          + "again would look like an attack. Continue that run with \(executableName) resume. For a new run, all "
+          + "sites write a new id into their topology, as in run_id: second-run, and compare the terms again")
     }
   }
 }
@@ -64,7 +65,9 @@ extension RunDirectoryOption {
     let path = "runs/\(topology.runName)"
     try require(
       RunDirectory.isUnused(path),
-      "\(path) is not empty; continue its run with byzsgd resume \(path), or name a new directory with --run-directory")
+      "\(path) is not empty; continue its run with \(executableName) resume \(path), "
+        + "or name a new directory with --run-directory"
+    )
     return RunDirectory(path: RunDirectory.absolute(path))
   }
 }

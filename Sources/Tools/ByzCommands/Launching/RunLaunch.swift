@@ -114,8 +114,8 @@ struct RunLaunch {
     if let problem = change.problem {
       throw UsageFailure(
         description:
-          "\(topologyPath): \(problem); change fewer at a time, or save the model with byzsgd export, and launch a new "
-          + "run with that file as initial_model")
+          "\(topologyPath): \(problem); change fewer at a time, or save the model with \(executableName) export, and "
+          + "launch a new run with that file as initial_model")
     }
     if !options.terminal.quiet { note(change.text) }
     if let warning = change.warning { note("warning: \(warning)") }
@@ -149,7 +149,7 @@ struct RunLaunch {
     if hasLostNodes || canCertify || [.interrupted, .stopped].contains(summary.outcome) {
       let arguments = resumeArguments(of: topology, in: directory)
       ResultFile.write(.resume, arguments)
-      display.show("to continue: byzsgd resume \(arguments.map(\.shellQuoted).joined(separator: " "))")
+      display.show("to continue: \(executableName) resume \(arguments.map(\.shellQuoted).joined(separator: " "))")
     }
     _ = try options.terminal.report(summary, directory)
     if options.suggestNext, summary.outcome == .completed, !options.terminal.quiet { suggestNext(after: directory) }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ByzText
 
 package struct FieldOverrides: ParsableArguments {
   @Option(
@@ -10,6 +11,7 @@ package struct FieldOverrides: ParsableArguments {
 
   package func checkForRealRun() throws {
     let idle = assignments.first { $0.hasPrefix("simulation.") || $0.hasPrefix("simulation=") }
-    try require(idle == nil, "--set \(idle ?? ""): this is for simulated runs; use byzsgd simulate, or omit it")
+    try require(
+      idle == nil, "--set \(idle ?? ""): this is for simulated runs; use \(executableName) simulate, or omit it")
   }
 }

@@ -16,7 +16,8 @@ struct RemoteShellOptions: ParsableArguments {
   @Option(
     help:
       """
-      The path of byzsgd on the hosts. By default, ssh copies it to hosts that lack it, and Slurm uses the local path.
+      The path of \(executableName) on the hosts. By default, ssh copies it to hosts that lack it, and Slurm uses the \
+      local path.
       """
   )
   var program: String?
@@ -42,7 +43,7 @@ struct RemoteShellOptions: ParsableArguments {
   func program(over kind: RemoteShell.Kind) throws -> HostProgram {
     let shell = kind == .ssh ? RemoteShell.ssh(command: ssh ?? "ssh") : .slurm(options: srun ?? "")
     guard program == nil && kind == .ssh else { return HostProgram(at: try program ?? runningProgram(), over: shell) }
-    return HostProgram(at: "byzsgd", copying: try ProgramBundle.make(of: runningProgram()), over: shell)
+    return HostProgram(at: executableName, copying: try ProgramBundle.make(of: runningProgram()), over: shell)
   }
 
   /// Takes missing options from this user's launch of `record`.
@@ -84,7 +85,7 @@ struct HostOptions: ParsableArguments {
 
   @OptionGroup var reach: RemoteShellOptions
 
-  @Flag(help: "Over ssh: run the nodes in the background. Use byzsgd follow to see their progress.")
+  @Flag(help: "Over ssh: run the nodes in the background. Use \(executableName) follow to see their progress.")
   var detach = false
 
   @Flag(help: "Over ssh: show the files, variables and keys that the hosts would get, and contact no host.")
@@ -140,15 +141,15 @@ struct HostOptions: ParsableArguments {
     guard topology.security == .curve else {
       try require(
         keys == nil,
-        "--keys: the links of \(path) are not protected by keys; add keys with byzsgd keys, or omit --keys"
+        "--keys: the links of \(path) are not protected by keys; add keys with \(executableName) keys, or omit --keys"
       )
       return [:]
     }
     let directory = directory ?? keyDirectory(for: path)
     try require(
       !directory.isOfSite,
-      "\(directory.path) has keys of byzsgd keys --site, which are only for the terms that sites have compared; start "
-        + "their nodes with byzsgd launch --site or byzsgd node")
+      "\(directory.path) has keys of \(executableName) keys --site, which are only for the terms that sites have "
+        + "compared; start their nodes with \(executableName) launch --site or \(executableName) node")
     var found: [NodeID: SecretKey] = [:]
     var problems: [String] = []
     for node in topology.quorums.nodeIDs {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzSystem
+import ByzText
 
 /// The headings of the options in the help of `launch` and `resume`.
 enum OptionHeading {
@@ -42,13 +43,14 @@ struct LaunchOptions: ParsableArguments {
   var assignments: [String] { overrides.fields.assignments + arguments.assignments }
 
   func validate() throws {
-    if compareAlone { throw ValidationError("--compare-alone is now an option of byzsgd evaluate") }
+    if compareAlone { throw ValidationError("--compare-alone is now an option of \(executableName) evaluate") }
     guard hosts.detach else { return }
     if terminal.json {
-      throw ValidationError("--json cannot be combined with --detach; pass it to byzsgd follow")
+      throw ValidationError("--json cannot be combined with --detach; pass it to \(executableName) follow")
     }
     if views.areGiven {
-      throw ValidationError("--page and --tensorboard cannot be combined with --detach; pass them to byzsgd follow")
+      throw ValidationError(
+        "--page and --tensorboard cannot be combined with --detach; pass them to \(executableName) follow")
     }
   }
 }

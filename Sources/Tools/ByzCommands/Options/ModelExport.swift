@@ -75,7 +75,7 @@ struct ModelExport {
       note(
         "warning: this directory has signatures of \(count) servers for this model, and a certificate needs "
           + "\(topology.quorums.certificateSize). The others have ended with another model, or their signatures have "
-          + "not arrived here; byzsgd collect merges those of other sites")
+          + "not arrived here; \(executableName) collect merges those of other sites")
     }
     return certificate
   }

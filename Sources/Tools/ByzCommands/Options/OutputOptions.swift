@@ -24,7 +24,8 @@ struct RunDirectoryOption: ParsableArguments {
     try require(
       RunDirectory.isUnused(directory.path),
       "--run-directory \(runDirectory): the directory is not empty; choose a new one"
-        + (directory.hasLaunchRecord ? ", or watch the run in it: byzsgd follow \(runDirectory.shellQuoted)" : ""))
+        + (directory.hasLaunchRecord
+          ? ", or watch the run in it: \(executableName) follow \(runDirectory.shellQuoted)" : ""))
   }
 }
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzReport
+import ByzText
 import ByzTopology
 
 struct TopologyOverrides: ParsableArguments {
@@ -8,8 +9,8 @@ struct TopologyOverrides: ParsableArguments {
   @Option(
     name: .customLong("fault"),
     help: ArgumentHelp(
-      "Make a node attack or fail, as in worker-3=reversed:scale=10. byzsgd faults lists the names, and 'none' "
-        + "makes a node honest. Repeatable.", valueName: "node=fault"))
+      "Make a node attack or fail, as in worker-3=reversed:scale=10. \(executableName) faults lists the names, and "
+        + "'none' makes a node honest. Repeatable.", valueName: "node=fault"))
   var faults: [String] = []
 
   /// Never executes code that the topology names.

@@ -4,6 +4,7 @@ import ByzModels
 import ByzPythonBridge
 import ByzReport
 import ByzSystem
+import ByzText
 import ByzTopology
 
 struct DescribeCommand: Command {
@@ -54,7 +55,7 @@ struct DescribeCommand: Command {
     return try finish(
       printing: """
         added the description of its program to \(topology): \(trained)
-        \(shares.map { "\($0)\n" } ?? "")others can compare the digest of byzsgd check, and read \
+        \(shares.map { "\($0)\n" } ?? "")others can compare the digest of \(executableName) check, and read \
         the program, before they run it
 
         """)

@@ -14,13 +14,13 @@ struct InitCommand: Command {
     discussion: """
       Writes a topology, the YAML file that describes a run, for you to edit:
 
-        byzsgd init --host alpha --host beta --host gamma --host delta
+        \(executableName) init --host alpha --host beta --host gamma --host delta
 
       With three hosts, the run tolerates the crash of any one. With four or more, that host may also be Byzantine. \
       Two hosts tolerate neither.
 
       The nodes are assigned to the hosts round-robin. The topology trains a small network on MNIST, unless you pass \
-      --model. It has no keys yet; byzsgd keys adds them. An existing file is never overwritten.
+      --model. It has no keys yet; \(executableName) keys adds them. An existing file is never overwritten.
       """)
 
   @Option(
@@ -142,7 +142,8 @@ struct InitCommand: Command {
     let description =
       model == nil
       ? ""
-      : "  byzsgd describe \(output)\n      describes the model, so that others need not run the program first\n"
+      : "  \(executableName) describe \(output)\n      describes the model, "
+        + "so that others need not run the program first\n"
     let scripts = template.scripts.map {
       "  check \($0.yaml.joined(separator: ", ")) in \(output)\n"
         + "      add any arguments, as in \"script.py --id {index}\", where {index} is the worker's number\n"
@@ -151,21 +152,21 @@ struct InitCommand: Command {
     let location = kubernetes ? "in Kubernetes" : "on \(hostCount) host\(hostCount == 1 ? "" : "s")"
     let start =
       kubernetes
-      ? "  byzsgd manifests \(output) --image IMAGE\n      prints what kubectl applies"
+      ? "  \(executableName) manifests \(output) --image IMAGE\n      prints what kubectl applies"
       : """
-        byzsgd launch \(output) --over ssh
+        \(executableName) launch \(output) --over ssh
             runs all nodes on their hosts; to start them by hand instead, run on each host, for each of its nodes:
-        byzsgd node server-0 \(output) --run-directory run
+        \(executableName) node server-0 \(output) --run-directory run
       """
     return """
       created \(output): \(template.servers) servers (\(template.byzantineServers) may be Byzantine) and \
       \(template.workers) workers (\(template.byzantineWorkers) may be Byzantine) \(location)
       \(tolerance.map { "\($0)\n" }.joined())next steps:
       \(scripts ?? "")\(description)\
-        byzsgd keys \(output)
+        \(executableName) keys \(output)
             creates the keys, if all hosts are yours; otherwise each organisation adds --site NAME to this command
             and to launch, see Documentation/hosts/organisations.md
-        byzsgd check \(output)
+        \(executableName) check \(output)
             prints what the topology tolerates and costs
       \(start)
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ByzText
 import ByzTopology
 
 struct SchemaCommand: Command {
@@ -9,7 +10,7 @@ struct SchemaCommand: Command {
       $schema=schema.json". Editors with a YAML language server then complete and check its fields.
       """)
 
-  @Flag(help: "Print the schema of grids for byzsgd sweep.")
+  @Flag(help: "Print the schema of grids for \(executableName) sweep.")
   var grid = false
 
   @Flag(help: "Print the reference of all fields as Markdown.")

@@ -18,18 +18,18 @@ struct TryCommand: Command {
       Trains your model with one worker and one server, so that you find mistakes before a distributed run. It needs \
       no topology:
 
-        byzsgd try model.py --set training.steps=200
+        \(executableName) try model.py --set training.steps=200
 
       Unless you set training.steps, a script that calls byzsgd.join trains as long as it would standalone. You can \
       also pass the directory of a Flower app:
 
-        byzsgd try my-app -- --run-config 'num-server-rounds=2'
-        byzsgd try my-scripts --set model.server=server.py --set model.client=client.py
+        \(executableName) try my-app -- --run-config 'num-server-rounds=2'
+        \(executableName) try my-scripts --set model.server=server.py --set model.client=client.py
 
       With --site, you test a proposed topology on your own data before you agree to it. The program runs in its \
       sandbox for a few steps. Nothing is sent or saved, and no privacy budget is spent:
 
-        byzsgd try topology.yaml --site beta
+        \(executableName) try topology.yaml --site beta
 
       Exit status: 1 if the run failed, or if its loss ended far above the initial one.
       """)
@@ -100,7 +100,10 @@ struct TryCommand: Command {
     var lines = ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
     lines += RoundResults(of: topology, in: directory).updated().lines + summary.fallbackLines
     lines += summary.findingLines + warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
-    lines += summary.outputLines(in: directory) + ["To save the model: byzsgd export \(export.joined(separator: " "))"]
+    lines +=
+      summary.outputLines(in: directory) + [
+        "To save the model: \(executableName) export \(export.joined(separator: " "))"
+      ]
     return try finish(printing: lines.map { "\($0)\n" }.joined())
   }
 

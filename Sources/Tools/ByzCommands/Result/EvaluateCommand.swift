@@ -19,8 +19,8 @@ struct EvaluateCommand: Command {
       Evaluates the model of a run, or an exported file, and prints its hash. For a Python model, pass the program, \
       since code is never executed just because a run directory names it:
 
-        byzsgd evaluate runs/first model.py
-        byzsgd evaluate model.safetensors model.py --data patients
+        \(executableName) evaluate runs/first model.py
+        \(executableName) evaluate model.safetensors model.py --data patients
 
       The second form also works at a site that did not take part. Add --sandbox if others wrote the program.
 
@@ -186,7 +186,7 @@ struct EvaluateCommand: Command {
     if measured.hasUntrainedLayers {
       note(
         "warning: the model was measured with untrained local layers. Evaluate a launched run with --node on the host "
-          + "of a worker that has validation data, or a file of byzsgd export RUN FILE PROGRAM --local")
+          + "of a worker that has validation data, or a file of \(executableName) export RUN FILE PROGRAM --local")
     }
     let names = ClassNames(in: topology)
     var results = measured

@@ -7,7 +7,8 @@ extension ExportCommand {
 
   /// Refuses a name that promises another format. Such a file would mislead its readers, or replace a user's data.
   func checkDestination() throws {
-    try require(!local || program != nil, "--local needs the program: byzsgd export RUN FILE PROGRAM --local")
+    try require(
+      !local || program != nil, "--local needs the program: \(executableName) export RUN FILE PROGRAM --local")
     if writesFile { return }
     try require(program != nil, refusal)
     try require(
@@ -23,7 +24,7 @@ extension ExportCommand {
     let arguments = ([run.run, exported] + options).map(\.shellQuoted).joined(separator: " ")
     let advice = """
       \(file): export writes only safetensors, so the name must end in .safetensors:
-        byzsgd export \(arguments)
+        \(executableName) export \(arguments)
       """
     guard let conversion else { return advice }
     return """

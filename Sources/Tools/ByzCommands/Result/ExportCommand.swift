@@ -23,16 +23,16 @@ struct ExportCommand: Command {
     discussion: """
       Writes the trained parameters, under the names that they have in your model:
 
-        byzsgd export runs/first model.safetensors
+        \(executableName) export runs/first model.safetensors
 
       This executes no code. Pass your program to add the frozen and tied tensors, which plain PyTorch needs:
 
-        byzsgd export runs/first model.safetensors train.py
+        \(executableName) export runs/first model.safetensors train.py
 
       In Python, byzsgd.load(model, path) loads either file. For another format, such as .pt or ONNX, load it and save \
       it with PyTorch. For a Hugging Face model, you can name a directory instead, and save_pretrained writes it:
 
-        byzsgd export runs/first tuned train.py
+        \(executableName) export runs/first tuned train.py
 
       Since no single server is trusted, each parameter is the median of the servers' values. If f servers may be \
       Byzantine, this needs checkpoints of the same step from 2f + 1 servers. It also works during a run. After launch \
@@ -41,7 +41,7 @@ struct ExportCommand: Command {
 
       The command prints a hash of the model. Equal hashes show that two sites have the same model. Different hashes \
       do not imply an attack, since honest sites can end with slightly different models. If the servers agreed on \
-      their inputs, the file also has the servers' signatures of that hash, which byzsgd verify checks.
+      their inputs, the file also has the servers' signatures of that hash, which \(executableName) verify checks.
       """)
 
   @OptionGroup var run: RunArgument
@@ -64,12 +64,14 @@ struct ExportCommand: Command {
     if directory.hasLaunchRecord && !directory.isFetched {
       note(
         "note: the hosts may have a newer model than this directory; launch fetches it while it runs, and so does: "
-          + "byzsgd follow \(run.run.shellQuoted)")
+          + "\(executableName) follow \(run.run.shellQuoted)")
     }
     let model = try choice.model(inRun: run.run)
     try require(
       program == nil || !model.topology.isFlowerApp,
-      "a Flower app has nothing to add to its arrays; use: byzsgd export \(run.run.shellQuoted) NAME.safetensors")
+      "a Flower app has nothing to add to its arrays; use: "
+        + "\(executableName) export \(run.run.shellQuoted) NAME.safetensors"
+    )
     try require(model.step > 0, "\(run.run) has only the untrained model of step 0; see its logs, and resume the run")
     var export = ModelExport(model: model)
     export.program = try program.map { try ($0, choice.admission(for: model, sandbox)) }

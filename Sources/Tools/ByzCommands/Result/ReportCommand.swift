@@ -13,7 +13,8 @@ struct ReportCommand: Command {
       charts' data, and tensorboard writes files for TensorBoard.
 
       With --page, it serves a live report of one run to browsers on this host until you press Ctrl-C. The page tracks \
-      the run directory, so it also shows a remote run while byzsgd launch or byzsgd follow copies its files.
+      the run directory, so it also shows a remote run while \(executableName) launch or \(executableName) follow \
+      copies its files.
       """)
 
   enum Format: String, ExpressibleByArgument, CaseIterable {
@@ -51,7 +52,8 @@ struct ReportCommand: Command {
   var panels: [String] = []
 
   func perform() throws -> Int32 {
-    try require(!withoutAttack, "--without-attack: run byzsgd simulate with --set 'faults={}', and pass both runs")
+    try require(
+      !withoutAttack, "--without-attack: run \(executableName) simulate with --set 'faults={}', and pass both runs")
     let drawsSweep = runs.contains(where: SweepHistory.isThere) && [.html, .svg].contains(format)
     try require(panels.isEmpty || drawsSweep, "--panels is only for the figures of a sweep, as html or svg")
     if page { return try servePage() }

@@ -14,12 +14,12 @@ struct VerifyCommand: Command {
       of its hash. This command shows which servers signed, and whether there are enough of them. It needs no program \
       and no data:
 
-        byzsgd verify model.safetensors topology.yaml
+        \(executableName) verify model.safetensors topology.yaml
 
       A node equivocates if it sends different vectors to peers that should all get the same one. In a run with \
       signatures, its own signatures prove this, and honest nodes save the proof in their directories:
 
-        byzsgd verify evidence-worker-5.json topology.yaml
+        \(executableName) verify evidence-worker-5.json topology.yaml
 
       A signature cannot be forged without the node's secret key, so you can accept such files from any source. The \
       topology has the public keys, and must come from a source that you trust.

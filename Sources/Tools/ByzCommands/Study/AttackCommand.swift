@@ -17,7 +17,7 @@ struct AttackCommand: Command {
       tolerates. Faults in the topology are ignored. Attacks of workers are also tried while honest workers are \
       delayed. The worst attacks are repeated with more seeds. You can also compare defences:
 
-        byzsgd attack topologies/mnist.yaml --quick --rules guarded-mda,median
+        \(executableName) attack topologies/mnist.yaml --quick --rules guarded-mda,median
 
       An unknown attack may do more harm. To continue after an interrupt, run the same command again.
 

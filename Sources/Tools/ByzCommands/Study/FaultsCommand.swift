@@ -50,16 +50,16 @@ struct FaultsCommand: Command {
       return lines.isEmpty ? nil : (["\(group.title):"] + lines).joined(separator: "\n")
     }
     let next = """
-      To read about one:  byzsgd faults reversed
-      To inject one:      byzsgd simulate TOPOLOGY --fault worker-3=reversed:scale=10
+      To read about one:  \(executableName) faults reversed
+      To inject one:      \(executableName) simulate TOPOLOGY --fault worker-3=reversed:scale=10
       """
-    let more = "To list \(FaultCatalogue.all.count - Self.common.count) more:    byzsgd faults --all"
+    let more = "To list \(FaultCatalogue.all.count - Self.common.count) more:    \(executableName) faults --all"
     return groups + [all ? next : "\(next)\n\(more)"]
   }
 
   private static func explanation(of name: String) throws -> String {
     let problem = Vocabulary.fault.problem(
-      withUnknown: name, among: FaultCatalogue.all.map(\.name), otherwise: "byzsgd faults --all lists them")
+      withUnknown: name, among: FaultCatalogue.all.map(\.name), otherwise: "\(executableName) faults --all lists them")
     let fault = try unwrap(FaultCatalogue.named(name), problem)
     let facts = [
       fault.sentences.wrapped(to: width, after: "  "),

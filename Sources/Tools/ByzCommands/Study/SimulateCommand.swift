@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzSimulation
 import ByzSystem
+import ByzText
 import Foundation
 
 struct SimulateCommand: Command {
@@ -11,7 +12,7 @@ struct SimulateCommand: Command {
       Trains the real model with the real protocol, but runs all nodes in one process, on a virtual clock. The same \
       seed gives the same run, which makes this the command for experiments:
 
-        byzsgd simulate topologies/mnist.yaml --fault worker-5=sign-flip
+        \(executableName) simulate topologies/mnist.yaml --fault worker-5=sign-flip
 
       The topology's 'simulation' section sets delays, message loss and restarts.
 

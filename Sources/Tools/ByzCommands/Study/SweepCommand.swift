@@ -4,6 +4,7 @@ import ByzPythonBridge
 import ByzRunStore
 import ByzSweep
 import ByzSystem
+import ByzText
 import ByzTopology
 import Foundation
 
@@ -15,9 +16,9 @@ struct SweepCommand: Command {
       its fields, called axes. Combinations that the protocol or an aggregation rule does not permit are listed as \
       refused.
 
-      The results go to results.csv and table.md in the sweep's directory, and byzsgd report plots them. To continue \
-      after an interrupt, run the same command again. It skips finished runs, unless their topology or program has \
-      changed.
+      The results go to results.csv and table.md in the sweep's directory, and \(executableName) report plots them. To \
+      continue after an interrupt, run the same command again. It skips finished runs, unless their topology or \
+      program has changed.
 
       Exit status: 0 if every run completed or diverged (divergence counts as a result); 1 if a run failed or is \
       missing; 64 for wrong usage, or an invalid grid or topology; 130 after an interrupt.

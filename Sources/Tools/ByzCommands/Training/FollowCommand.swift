@@ -68,7 +68,9 @@ struct FollowCommand: Command {
     }
     guard let summary else {
       display.show(
-        "the nodes continue; to follow them: byzsgd follow \(runDirectory.shellQuoted)\(options.argumentsText)")
+        "the nodes continue; to follow them: \(executableName) follow "
+          + "\(runDirectory.shellQuoted)\(options.argumentsText)"
+      )
       return ExitStatus.interrupted
     }
     if remove { try nodeGroup(record).remove() }

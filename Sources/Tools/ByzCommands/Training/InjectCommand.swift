@@ -14,12 +14,12 @@ struct InjectCommand: Command {
     discussion: """
       Acts on a node that runs on this host, to show how the run copes:
 
-        byzsgd inject runs/first server-1 pause 10s
-        byzsgd inject runs/first worker-2 restart
-        byzsgd inject runs/first server-0 kill
+        \(executableName) inject runs/first server-1 pause 10s
+        \(executableName) inject runs/first worker-2 restart
+        \(executableName) inject runs/first server-0 kill
 
       kill ends the node's process without warning, and the launcher leaves it down. If the run cannot do without the \
-      node, it fails; byzsgd resume continues it.
+      node, it fails; \(executableName) resume continues it.
 
       restart does the same, but the launcher starts the node again. It also brings back a node that is down.
 

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzLaunch
 import ByzRunStore
+import ByzText
 
 struct LaunchCommand: Command {
   static let configuration = CommandConfiguration(
@@ -10,20 +11,21 @@ struct LaunchCommand: Command {
       Starts each node of the topology as a process, shows the progress, and prints a summary. Logs and checkpoints go \
       to the run directory, which you later pass to resume, report and export:
 
-        byzsgd launch topologies/mnist.yaml --run-directory runs/first
+        \(executableName) launch topologies/mnist.yaml --run-directory runs/first
 
       With --over ssh, each node runs on the host that the topology names. ssh must work without a password. The hosts \
       receive byzsgd, and your program: one file if it lies beside the topology, or else its whole directory. Data \
       must already be there. Each host stores the run in ~/byzsgd-runs, and keeps its nodes' secret keys there until \
       the nodes end. The nodes continue if the connection is lost or this command is killed. To stop them, press \
-      Ctrl-C or use byzsgd follow --stop.
+      Ctrl-C or use \(executableName) follow --stop.
 
       With --over slurm, the nodes are spread over a Slurm allocation, which is requested if you have none. A requeued \
       job resumes its run.
 
       With --site, only your organisation's nodes run, on this host. The run directory defaults to runs/NAME. First \
-      exchange keys with the other sites (byzsgd keys --site). Until the first step, a table shows the links to \
-      them. The summary and the exit status cover only your nodes. Afterwards, byzsgd evaluate measures the model.
+      exchange keys with the other sites (\(executableName) keys --site). Until the first step, a table shows the \
+      links to them. The summary and the exit status cover only your nodes. Afterwards, \(executableName) evaluate \
+      measures the model.
 
       Exit status: 0 if the run completed, even if it lost as many nodes as may be Byzantine; 1 if it failed or the \
       model diverged; 8 if the final model lacks its certificate; 64 for wrong usage or an invalid topology; 130 after \

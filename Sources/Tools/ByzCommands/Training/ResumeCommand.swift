@@ -4,6 +4,7 @@ import ByzLaunch
 import ByzModels
 import ByzRunStore
 import ByzSystem
+import ByzText
 import ByzTopology
 
 struct ResumeCommand: Command {
@@ -14,7 +15,7 @@ struct ResumeCommand: Command {
       Each node continues from its checkpoints, on the host where it ran. To train a completed run further, ask for \
       more steps:
 
-        byzsgd resume runs/first --set training.steps=1000
+        \(executableName) resume runs/first --set training.steps=1000
 
       If the learning rate decayed over the second half of the run, adding steps raises it again, because the schedule \
       is stretched to the new length.
@@ -23,7 +24,7 @@ struct ResumeCommand: Command {
       tolerates with its new members.
 
       After launch --site, only your site's nodes continue. To change what the sites have agreed on, each site edits \
-      its topology, compares the new hash from byzsgd keys --site with the others, and passes --topology.
+      its topology, compares the new hash from \(executableName) keys --site with the others, and passes --topology.
 
       A run directory may come from an untrusted source, so it never decides which code runs or which of your keys are \
       used. Pass your Python files with --code. Pass your secret keys with --keys for a run over ssh, or if you have \

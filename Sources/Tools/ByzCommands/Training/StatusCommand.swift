@@ -2,6 +2,7 @@ import ArgumentParser
 import ByzReport
 import ByzRunStore
 import ByzSystem
+import ByzText
 import ByzTopology
 import Foundation
 
@@ -18,7 +19,7 @@ struct StatusCommand: Command {
   @OptionGroup var run: RunArgument
 
   @Option(
-    help: ArgumentHelp("The topology, if the nodes were started with byzsgd node.", valueName: "file"),
+    help: ArgumentHelp("The topology, if the nodes were started with \(executableName) node.", valueName: "file"),
     completion: .file(extensions: ["yaml", "yml"]))
   var topology: String?
 

@@ -29,7 +29,9 @@ package struct Manifests {
     if let server = topology.quorums.serverIDs.first(where: { topology.nodes[$0]?.port == nil }) {
       throw Failure(
         description:
-          "\(server) has no address tcp://HOST:PORT; byzsgd init --kubernetes writes a topology with Services")
+          "\(server) has no address tcp://HOST:PORT; "
+          + "\(executableName) init --kubernetes writes a topology with Services"
+      )
     }
     if let server = nodes.first(where: { topology.nodes[$0]?.port == Pod.metricsPort }) {
       throw Failure(
@@ -192,7 +194,7 @@ extension Manifests {
     }
     let live: JSONValue = ["path": "/live", "port": "metrics"]
     return [
-      "name": "node", "image": .text(settings.image), "command": ["byzsgd"],
+      "name": "node", "image": .text(settings.image), "command": [executableName],
       "args": .list(arguments.map(JSONValue.text)),
       "env": .list(variables.compactMap { name, value in value.map { ["name": .text(name), "value": .text($0)] } }),
       "ports": .list(

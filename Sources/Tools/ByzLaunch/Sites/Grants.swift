@@ -1,5 +1,6 @@
 import ByzCrypto
 import ByzSystem
+import ByzText
 import Foundation
 
 /// What a site lets a proposed program reach beyond its own files and data. A topology has no say in that.
@@ -25,7 +26,7 @@ package struct Grants: Codable, Equatable {
     else {
       throw Failure(
         description: "\(file) is not what byzsgd has written there, and may have come with the proposal; delete it, "
-          + "and pass your grants to byzsgd keys --site")
+          + "and pass your grants to \(executableName) keys --site")
     }
     self = stored
   }

@@ -40,7 +40,8 @@ extension PublicKeyFile {
     let lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
     guard text.hasPrefix(heading) else {
       throw Failure(
-        description: "\(name):1: expected '\(Self.heading)SITE'; ask for the file that byzsgd keys --site writes")
+        description:
+          "\(name):1: expected '\(Self.heading)SITE'; ask for the file that \(executableName) keys --site writes")
     }
     var parts: [PublicKeyFile] = []
     for (number, line) in zip(1..., lines) where !line.isEmpty {

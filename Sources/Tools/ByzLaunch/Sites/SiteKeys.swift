@@ -86,7 +86,7 @@ package struct SiteKeys {
     let isBeside =
       RunDirectory.absolute(directory.path) == RunDirectory.absolute(KeyDirectory.beside(topology: path).path)
     let topology = TopologyFile(path: path).isInRun ? "TOPOLOGY" : path.shellQuoted
-    return "byzsgd keys \(topology) --site \(site.shellQuoted.sanitized)"
+    return "\(executableName) keys \(topology) --site \(site.shellQuoted.sanitized)"
       + (isBeside ? "" : " --keys \(directory.path.shellQuoted)")
   }
 
@@ -102,7 +102,8 @@ package struct SiteKeys {
     }
     guard let foreign else { return }
     throw Failure(
-      description: "this account has no record that byzsgd keys --site made \(foreign). If it came with the proposal, "
+      description:
+        "this account has no record that \(executableName) keys --site made \(foreign). If it came with the proposal, "
         + "its sender could act in your name: delete it, and warn the other sites. Only if you made it yourself, in "
         + "another directory, run \(command) --adopt")
   }

@@ -32,7 +32,7 @@ package struct Terms {
     guard topology.security == .curve else {
       throw Failure(
         description: "\(path): links are not protected, so anyone could act in any site's name; remove security: none "
-          + "if it is there, and exchange keys with byzsgd keys --site")
+          + "if it is there, and exchange keys with \(executableName) keys --site")
     }
     let initial: [String]
     if let saved, let model = topology.initialModel, access(model, F_OK) != 0 {
@@ -103,20 +103,22 @@ package struct Terms {
   {
     if run.flatMap({ OwnRun.saved(for: $0) })?.terms == value { return }
     let steps =
-      "run byzsgd keys TOPOLOGY --site \(site.shellQuoted.sanitized), and compare its value with every other site"
+      "run \(executableName) keys TOPOLOGY --site \(site.shellQuoted.sanitized), "
+      + "and compare its value with every other site"
       + (advice.map { ". \($0)" } ?? "")
     guard let shown = try Terms(savedIn: keys.path) else {
       throw Failure(description: "\(Self.file(in: keys.path)) is missing; \(steps)")
     }
     guard shown.value == value else {
       throw Failure(
-        description: "the terms are not those whose value byzsgd keys has shown:\n"
+        description: "the terms are not those whose value \(executableName) keys has shown:\n"
           + changes(since: shown).map { "  \($0)\n" }.joined()
           + "If all sites want this change, make it in your own files, \(steps)")
     }
     // An archive with a corrected proposal can replace this file together with the topology.
     if let record = OwnKeys.saved(for: keys.path), record.terms != value {
-      throw Failure(description: "\(Self.file(in: keys.path)) is not the file that byzsgd keys wrote there; \(steps)")
+      throw Failure(
+        description: "\(Self.file(in: keys.path)) is not the file that \(executableName) keys wrote there; \(steps)")
     }
   }
 

@@ -37,7 +37,7 @@ extension Diagnosis {
     let groups = IncidentGroup.groups(of: causes, ignoringTime: true)
     let rest = groups.dropFirst(maxCauses).flatMap(\.nodes)
     return groups.prefix(maxCauses).map { $0.sentence(isLive: true, withSteps: false) }
-      + (rest.isEmpty ? [] : ["byzsgd status also shows \(nodeRanges(rest))"])
+      + (rest.isEmpty ? [] : ["\(executableName) status also shows \(nodeRanges(rest))"])
   }
 
   /// Whether a site waits for so many other sites' servers that these may have completed the run, and ended.

@@ -65,7 +65,8 @@ package struct RunStatus: Encodable {
       }
     let open = IncidentGroup.groups(of: diagnosis.openIncidents).map { $0.sentence(isLive: run.summary == nil) }
     let code = run.topology.code().isEmpty ? "" : " --code PROGRAM"
-    let resumption = "to continue: byzsgd resume \(RunDirectory.shown(run.directory.path).shellQuoted)\(code)"
+    let resumption =
+      "to continue: \(executableName) resume \(RunDirectory.shown(run.directory.path).shellQuoted)\(code)"
     let canResume =
       !states.isEmpty && states.allSatisfy(\.hasEnded) && step < steps && run.summary?.outcome != .diverged
     let holdUp = links?.holdUp ?? (open.isEmpty ? diagnosis.holdUp : nil)
@@ -138,6 +139,6 @@ extension [Period] {
     let shown = byPriority.prefix(maxCount).sorted().map { groups[$0] }
     let rest = byPriority.dropFirst(maxCount).flatMap { groups[$0].nodes }
     return ["\(heading):"] + shown.map { "  \(clockText($0.first.start)) \($0.sentence(isLive: false))" }
-      + (rest.isEmpty ? [] : ["  and more of \(nodeRanges(rest)): see byzsgd report"])
+      + (rest.isEmpty ? [] : ["  and more of \(nodeRanges(rest)): see \(executableName) report"])
   }
 }

@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzRunStore
+import ByzText
 
 /// A report's section on incidents: a row for each node that had one, below the run's step over time, and a table.
 struct Timeline {
@@ -48,7 +49,8 @@ struct Timeline {
 
         """
     }
-    let omission = groups.count > rows.count ? ["the command byzsgd status --json lists the later incidents"] : []
+    let omission =
+      groups.count > rows.count ? ["the command \(executableName) status --json lists the later incidents"] : []
     let notes = (omission + diagnosis.caveats).map { note -> Markup in "<p>\(note.asSentence)</p>" }
     return "\(figure.element)\(htmlTable(["", "time", "after", "what happened"], rows))\(notes)"
   }

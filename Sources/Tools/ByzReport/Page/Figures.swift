@@ -195,7 +195,7 @@ struct Figures {
     return figure(
       "epsilon", "Privacy spent by step",
       "Epsilon of \(isOne ? "each honest worker" : "the honest worker that has spent most") in this run, by its own "
-        + "account, with repeated steps. byzsgd ledger adds other runs on the same data.",
+        + "account, with repeated steps. \(executableName) ledger adds other runs on the same data.",
       lines, y: Axis("epsilon", for: [0] + lines.ys))
   }
 

@@ -1,5 +1,6 @@
 import ByzRunStore
 import ByzSystem
+import ByzText
 import ByzTopology
 import Foundation
 
@@ -101,7 +102,7 @@ package struct ReportPage {
     let first = sweep?.markup ?? overview?.markup(beside: figures.popFirst()) ?? comparison
     let notice: Markup = """
       <p><strong>This report is private.</strong> It can show results on your own data, and errors that quote them. \
-      Partners get <code>byzsgd pack</code> instead.</p>
+      Partners get <code>\(executableName) pack</code> instead.</p>
       """
     var fragments = isPrivate ? [Fragment(id: "private", content: notice)] : []
     fragments.append(Fragment(id: "result", content: first))
@@ -214,9 +215,9 @@ package struct ReportPage {
     return """
       <section id="configuration"><h2>Reproduce it</h2><p>Save the text below as \(file), complete any paths that \
       begin with three dots, and run</p>\
-      <pre>byzsgd \(isSimulated ? "simulate" : "launch") \(file)\(needsKeys ? " --keys KEYS" : "")</pre>\(keys)<p>Real \
-      processes are not deterministic, so results differ a little; <code>byzsgd simulate</code> \
-      repeats a run bit by bit. Version \(Version.current).</p>
+      <pre>\(executableName) \(isSimulated ? "simulate" : "launch") \
+      \(file)\(needsKeys ? " --keys KEYS" : "")</pre>\(keys)<p>Real processes are not deterministic, so results differ \
+      a little; <code>\(executableName) simulate</code> repeats a run bit by bit. Version \(Version.current).</p>
       \(topologies)</section>
 
       """

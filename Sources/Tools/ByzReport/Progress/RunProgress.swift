@@ -159,7 +159,7 @@ package struct RunProgress {
     } else if let diagnosis, let text = diagnosis.holdUp {
       // A terminal cuts off the end of a long line. The error of a node that keeps failing was announced once.
       let hasFailingNodes = diagnosis.openIncidents.contains { $0.state == .restarting && $0.error != nil }
-      parts = [parts[0], hasFailingNodes ? "waiting for nodes that failed; byzsgd status shows them" : text]
+      parts = [parts[0], hasFailingNodes ? "waiting for nodes that failed; \(executableName) status shows them" : text]
     } else if step == 0 {
       parts.append(startingText)
     } else if step == total {

@@ -37,7 +37,8 @@ extension RunSummary {
     lines += fallbackLines + agreementLines + [waitLine(in: topology)].compactMap(\.self)
     if let best, best.step != steps {
       lines.append(
-        "the best kept model is of step \(best.step), with \(best.valueText): byzsgd export --best writes it")
+        "the best kept model is of step \(best.step), with \(best.valueText): \(executableName) export --best writes it"
+      )
     }
     lines += findingLines
     lines += warnings.limited(to: 2 * Self.maxEntries).map { "warning: \($0)" }

@@ -1,3 +1,4 @@
+import ByzText
 import ByzTopology
 
 extension MemberChange {
@@ -7,7 +8,7 @@ extension MemberChange {
       "  warning: quorum.\($0.role.rawValue)s is set to \($0.quorum); without that field it would be \($0.default)"
     }
     let tolerance = TopologyReport(next, file: "").briefTolerance
-    let more = "byzsgd check --all TOPOLOGY prints the new guarantees and costs"
+    let more = "\(executableName) check --all TOPOLOGY prints the new guarantees and costs"
     return (["the members change:"] + changes.map { "  \($0)" } + chosen + ["", tolerance, "", more, ""])
       .joined(separator: "\n")
   }

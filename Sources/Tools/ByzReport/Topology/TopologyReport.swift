@@ -40,8 +40,8 @@ package struct TopologyReport {
 
   /// What to do if the topology does not describe its program's model.
   package static func howToDescribe(_ path: String) -> String {
-    "the topology does not describe the program's model; byzsgd describe \(path.shellQuoted) runs the program and adds "
-      + "the description. Add --sandbox if others have written the program"
+    "the topology does not describe the program's model; \(executableName) describe \(path.shellQuoted) runs the "
+      + "program and adds the description. Add --sandbox if others have written the program"
   }
 
   /// The topology's digest, with a note on injected faults, which it does not cover.
@@ -58,9 +58,10 @@ package struct TopologyReport {
     guard keyless == 0 else {
       return
         "digest: not known: \(keyless == 1 ? "a node lacks" : "\(keyless) nodes lack") a public key, which each site "
-        + "makes with byzsgd keys --site"
+        + "makes with \(executableName) keys --site"
     }
-    let advice = "\n  sites that distrust each other compare the value of byzsgd keys --site, which covers more"
+    let advice =
+      "\n  sites that distrust each other compare the value of \(executableName) keys --site, which covers more"
     return """
       digest: \(topology.digestText)
         covers all that nodes must agree on, but not the contents of data files\(sites == nil ? "" : advice)
@@ -84,7 +85,8 @@ package struct TopologyReport {
         Whatever all other nodes do, what a site without an injected fault sends in this run
           is differentially private with \(bound ?? "an epsilon that depends on its number of examples"):
           one example more or less makes no outcome more than \(factor) times as likely, except with probability delta.
-        That holds for a site that has declared its size: byzsgd ledger NAME --limit EPSILON --examples COUNT.
+        That holds for a site that has declared its size: \(executableName) ledger NAME --limit EPSILON --examples \
+      COUNT.
           The noise of any other site reveals its exact number of examples, and only their contents are protected.
         This does not hide the time that a site takes, or what its program prints,
           and it protects a person with several examples less.

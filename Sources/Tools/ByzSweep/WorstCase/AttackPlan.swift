@@ -207,7 +207,7 @@ package struct AttackPlan {
     // `simulate` rejects a file of `--code` that only another rule uses.
     let run = try? combinations.first { $0.labels == labels }?.topology.get()
     let used = Set((run?.code() ?? []).map(\.name))
-    var words = ["byzsgd", "simulate", source.path]
+    var words = [executableName, "simulate", source.path]
     words += (assignments + ["seed=\(seed)"]).flatMap { ["--set", $0] }
     words += faults.flatMap { ["--fault", $0] }
     words += source.code.filter { used.contains(ProgramSource(named: $0).name) }.flatMap { ["--code", $0] }

@@ -162,7 +162,9 @@ extension RunDirectory {
       throw RunDirectoryFailure(
         description:
           "\(Self.shown(path)) is not the directory of a run on other hosts: it has no valid hosts.json; "
-          + "pass the run directory of byzsgd launch --over ssh, and use the version of byzsgd that launched it")
+          + "pass the run directory of \(executableName) launch --over ssh, "
+          + "and use the version of byzsgd that launched it"
+      )
     }
     return record
   }

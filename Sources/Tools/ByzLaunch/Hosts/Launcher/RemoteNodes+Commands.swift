@@ -144,7 +144,7 @@ extension RemoteNodes {
       (rest.allSatisfy { $0.view.status?.isIdle == true }
         ? "some files of the nodes on \(names) were not fetched yet; to fetch them: "
         : "nodes on \(names) may still run; to stop them and fetch their files: ")
-        + "byzsgd follow \(RunDirectory.shown(directory.path).shellQuoted)")
+        + "\(executableName) follow \(RunDirectory.shown(directory.path).shellQuoted)")
   }
 
   /// Why the run, which was not stopped, may still be running; nil if it is not.
