@@ -64,7 +64,7 @@ struct AgreementInstance {
   var sentAt: Duration?
   /// When it last sent its message to each server that had asked for it.
   var answeredAt: [Int: Duration] = [:]
-  /// Each request is answered once, since a reply has a million times its bytes.
+  /// The requests already answered. Each is answered only once, because a reply is far larger than its request.
   private var delivered: Set<Delivery> = []
 
   init(_ agreement: InputAgreement) { self.agreement = agreement }

@@ -155,16 +155,16 @@ extension AgreementInstances {
     return instance.lacking.count <= instance.agreement.parameters.maxFetched
   }
 
-  /// Whether honest servers may have been late in the previous step, or in a gather since.
+  /// Whether the votes of the previous step, or of a gather since, were not unanimous. That can delay honest servers.
   var hasDispute: Bool {
     instances.contains { id, instance in
       id < current && id.step >= current.step - 1 && !instance.agreement.isUnanimous(skipping: deadlines.skipped)
     }
   }
 
-  /// By how much a worker can be late because it needs the model of the farthest live server. Before the first step,
-  /// nodes also introduce themselves.
-  var distanceAllowance: Duration {
+  /// The extra grace time for workers that need the model of the farthest live server: the longest round trip. In step
+  /// 0 it is Delta, because nodes must first exchange their incarnations (`SigningGuard`).
+  var roundTripAllowance: Duration {
     guard current.step > 0 else { return .milliseconds(configuration.agreementDeltaMilliseconds) }
     return roundTrips.maximum(skipping: deadlines.skipped)
   }

@@ -1,7 +1,7 @@
 /// The sizes and thresholds of one `InputAgreement`. All servers derive them from the topology, so that they count
 /// votes alike, and can reject a message of another size.
 struct AgreementParameters {
-  /// For tests that no threshold can be lower: by how much each is reduced.
+  /// Amounts to subtract from the thresholds, so that tests can show that none of them can be lower.
   struct Hooks {
     var inclusion = 0, fastQuorum = 0, rounds = 0
   }

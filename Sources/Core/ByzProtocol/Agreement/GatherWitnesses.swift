@@ -1,4 +1,4 @@
-/// Makes a gather contract with n <= 4f servers, even if its agreement fails.
+/// Ensures that a gather brings the honest models closer together when n <= 4f, even if its agreement fails.
 ///
 /// Each server *reports*, once, the quorum of models that it means to use. A server is a *witness* for a set of models
 /// if the set contains its report, and a server uses a set only with n - f witnesses. Any two honest servers then have

@@ -31,7 +31,7 @@ struct InputAgreement {
   private(set) var isFast = false
   /// By server, including this one.
   private(set) var announced: [HashVector?]
-  private var toldDecisions: [HashVector?]
+  private var peerDecisions: [HashVector?]
   /// By round and server: the tables of `AgreementMessage.rounds`.
   private var tables: [[[HashVector?]?]]
   private(set) var witnesses: GatherWitnesses
@@ -46,7 +46,7 @@ struct InputAgreement {
     hashes = HashVector(repeating: .empty, count: parameters.slots)
     message = AgreementMessage(instance)
     announced = Array(repeating: nil, count: parameters.servers)
-    toldDecisions = announced
+    peerDecisions = announced
     witnesses = GatherWitnesses(parameters)
     tables = Array(repeating: Array(repeating: nil, count: parameters.servers), count: parameters.rounds)
   }
@@ -95,7 +95,7 @@ struct InputAgreement {
     for (round, table) in received.rounds.enumerated() where tables[round][server] == nil {
       tables[round][server] = table
     }
-    if toldDecisions[server] == nil { toldDecisions[server] = received.decision }
+    if peerDecisions[server] == nil { peerDecisions[server] = received.decision }
     witnesses.note(received.report, of: server)
   }
 
@@ -139,7 +139,7 @@ struct InputAgreement {
     if decision == nil {
       decision = settled(by: parameters.fastQuorum)
       isFast = decision != nil
-      decision = decision ?? toldDecision ?? resolvedDecision
+      decision = decision ?? decisionFromPeers ?? resolvedDecision
       report(decision)
     }
     if needsHelp, message.decision == nil, decision != nil {
@@ -160,7 +160,8 @@ struct InputAgreement {
     return settled(by: parameters.fastQuorum + parameters.byzantine) != nil
   }
 
-  /// With n - f votes, all honest servers will vote whatever is announced.
+  /// Announces new hashes after the grace period. That is unnecessary once n - f servers have voted, because all honest
+  /// servers will then vote anyway.
   private mutating func announceIfDue() {
     guard isGraceOver, !isUnderWay, announced[me] != hashes else { return }
     message.announced = hashes
@@ -168,7 +169,7 @@ struct InputAgreement {
     isMessagePending = true
   }
 
-  /// Messages may overtake each other, and a slot never changes.
+  /// Merges `hashes` into the server's announcement. Messages can arrive out of order, but a filled slot never changes.
   private mutating func note(_ hashes: HashVector, of server: Int) {
     guard let known = announced[server], known != hashes else { return announced[server] = hashes }
     announced[server] = zip(known, hashes).map { $0 == .empty ? $1 : $0 }
@@ -215,8 +216,8 @@ struct InputAgreement {
     return result
   }
 
-  private var toldDecision: HashVector? {
-    toldDecisions.first { one in one != nil && toldDecisions.count { $0 == one } > parameters.byzantine } ?? nil
+  private var decisionFromPeers: HashVector? {
+    peerDecisions.first { one in one != nil && peerDecisions.count { $0 == one } > parameters.byzantine } ?? nil
   }
 
   /// The least entry of `slot` that `needed` of the hash vectors have; empty if there is none.

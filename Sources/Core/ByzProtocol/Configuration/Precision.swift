@@ -49,7 +49,7 @@ extension ProtocolConfiguration {
   /// The size of an increment, or in a run without them that of a model.
   package var incrementBytes: Int { quantization(at: 0)?.byteCount(elements: dimension) ?? 4 * dimension }
 
-  /// The most increments that are smaller than a model together. A worker that is further behind gets the model.
+  /// The maximum number of increments that are together smaller than a model. A worker that needs more gets the model.
   package var maxIncrementsInReply: Int { training.precision.vectorsPerModel - 1 }
 
   /// How many increments a node keeps of one server: enough for the longest reply for each of the last R steps.
@@ -60,8 +60,8 @@ extension ProtocolConfiguration {
     isQuantized ? .incrementRequest(step: step + 1, base: step) : .request(.model, step: step + 1)
   }
 
-  /// The model after `increment`: the sum of the trained parameters, and the statistics of `increment`. Servers and
-  /// workers both call this, and so get the same bits.
+  /// Applies `increment` to `model`: adds its trained parameters, and replaces the statistics. Servers and workers both
+  /// call this, so their results are bit-identical.
   package func applying(_ increment: Vector, to model: Vector) -> Vector {
     Vector(uninitialized: dimension) { result in
       guard let target = result.baseAddress else { return }

@@ -7,7 +7,7 @@ import ByzSchema
 package struct Privacy: Hashable, Sendable, Encodable {
   /// C: the largest Euclidean norm of an example's gradient.
   package var clip = 1.0
-  /// What a worker spends at most on the run. Either this or `noise` is set.
+  /// Each worker's privacy budget for the whole run. Either this or `noise` is set.
   package var epsilon: Double?
   /// sigma: the standard deviation of the noise, divided by C.
   package var noise: Double?
@@ -16,7 +16,7 @@ package struct Privacy: Hashable, Sendable, Encodable {
   /// The steps that a worker can repeat after restarts, as a share of the run's steps.
   package var reserve = 0.35
 
-  /// The steps between checkpoints with which the reserve of a run of `steps` pays for five returns to the last one.
+  /// The checkpoint interval, in steps, at which `reserve` covers five rollbacks in a run of `steps` steps.
   package func checkpointInterval(steps: Int) -> Int { max(1, Int(Double(steps) * reserve / 5)) }
 
   package static let defaultDelta = 1e-5

@@ -3,7 +3,7 @@ import ByzNumerics
 
 /// What a machine needs to know about its run.
 package struct ProtocolConfiguration: Sendable {
-  /// Switches with which tests plant bugs or restore the timing of one. No real run changes them.
+  /// Switches that let tests inject a bug, or reproduce the timing that exposed one. No real run changes them.
   package struct Hooks: Sendable {
     /// Replaces `Quorums.adoptionQuorum`.
     package var adoptionQuorum: Int?
@@ -13,7 +13,7 @@ package struct ProtocolConfiguration: Sendable {
     package var toleratedLag = 0
     /// Whether a server that is behind still waits for a decision on its inputs, while one can come.
     package var awaitsDecisions = true
-    /// Whether few servers wait for `GatherWitnesses`.
+    /// Whether servers wait for `GatherWitnesses` if the run `hasFewServers`.
     package var awaitsWitnesses = true
     /// Whether nodes accept a median of fewer final models than a quorum, if these confirm it.
     package var acceptsConfirmedMedians = true
@@ -23,7 +23,7 @@ package struct ProtocolConfiguration: Sendable {
     package var maxRetryFactor = 4
   }
 
-  /// What a process offers its machines to save time. No result depends on it.
+  /// Threads and caches that the process provides to its machines. They affect only speed, never results.
   package struct Resources: Sendable {
     /// How many threads an aggregation may use now.
     package var threads: @Sendable () -> Int = { 1 }
@@ -54,7 +54,7 @@ package struct ProtocolConfiguration: Sendable {
   package let seed: UInt64
   /// Who runs the workers' training loops.
   package var loop: TrainingLoop
-  /// The full work of a step.
+  /// The batch size and number of local steps of a worker whose work is not reduced.
   package let work: WorkSize
   package var hooks = Hooks()
   package var resources = Resources()
@@ -147,11 +147,11 @@ package struct ProtocolConfiguration: Sendable {
     }
   }
 
-  /// f_ps + 1, so that one of as many servers is honest, if nodes forward signed models; else nil.
+  /// f_ps + 1, the minimum number of servers that includes an honest one; nil unless nodes forward signed models.
   var quorumOfForwarded: Int? { areVectorsSigned ? quorums.servers.byzantine + 1 : nil }
 
-  /// Whether the protocol is `agreed` and n_ps <= 4 f_ps. The honest servers of a quorum are then too few for a median,
-  /// and so are the servers that two quorums have in common.
+  /// Whether servers agree on inputs and n_ps <= 4 f_ps, which comments call *few servers*. A quorum may then contain
+  /// fewer than the 2 f_ps + 1 honest servers that a median needs, and two quorums may share fewer than that.
   package var hasFewServers: Bool { agreesOnInputs && quorums.servers.count <= 4 * quorums.servers.byzantine }
 
   /// Whether a node that has waited in vain for a quorum of final models accepts fewer that confirm their median.

@@ -67,7 +67,8 @@ package enum Balance: String, CaseIterable, Sendable {
 
 /// What servers and workers compute. Each property is also a field of a topology.
 package struct TrainingParameters: Hashable, Sendable {
-  /// How often `examplesPerRound` lets a site train in a round at most. A tiny site would only memorize its examples.
+  /// The maximum number of training calls per round under `examplesPerRound`. With more, a tiny site would only
+  /// memorize its examples.
   package static let maxTrainCalls = 16
 
   /// The number of updates that a server makes.

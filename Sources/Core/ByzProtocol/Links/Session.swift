@@ -111,7 +111,9 @@ package struct Session: Sendable {
     let signed = signer.sign(statement)
     // Signatures of checkpoints are not reused: after a stop of all servers, a server may have another one of the same
     // step.
-    if isHonest, statement.isProvable { ownSignatures = ownSignatures.suffix(Self.maxOwnSignatures - 1) + [signed] }
+    if isHonest, statement.canProveEquivocation {
+      ownSignatures = ownSignatures.suffix(Self.maxOwnSignatures - 1) + [signed]
+    }
     return signed
   }
 

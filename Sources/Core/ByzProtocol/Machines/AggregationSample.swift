@@ -1,7 +1,7 @@
 import ByzAggregation
 import ByzNumerics
 
-/// One aggregation of a server, for measurements. It shares its vectors' memory, so receivers release it soon.
+/// The inputs and result of one aggregation, for metrics. It keeps large vectors alive, so release it soon.
 package struct AggregationSample: Sendable {
   /// The momentums without statistics, in the order of their senders.
   package let inputs: [Vector]
@@ -14,7 +14,7 @@ package struct AggregationSample: Sendable {
   /// The variance-to-norm ratio of the honest momentums, and then of their gradients. Only a simulation knows these.
   package var exactNoise: [Double]?
 
-  /// A sample that copies and computes nothing.
+  /// Creates a sample without copying the vectors.
   package init(of inputs: [Vector], tolerating f: Int, aggregate: Vector, weights: [Double] = []) {
     self.weights = weights
     self.inputs = inputs

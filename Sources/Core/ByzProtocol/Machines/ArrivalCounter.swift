@@ -11,18 +11,18 @@ struct ArrivalCounter {
     var models: [(step: Int, sentAt: Duration)] = []
     var needed = RecentTimes()
     var lastArrival = Duration.zero
-    /// The last step in which its time was extended.
+    /// The last step in which the server extended the grace period for this worker.
     var extendedIn = -1
     /// The first step in which that may happen again.
     var nextExtension = Int.min
   }
 
   private static let maxModels = 4
-  /// A worker's time is extended twice in a row at most, and once in this many steps on average.
+  /// A worker gets at most two extensions in a row, and on average at most one in this many steps.
   private static let extensionPeriod = 8
 
   private let workers: Group
-  /// By position.
+  /// Indexed by the worker's position in `workers`.
   private var byWorker: [Worker]
   private var quorumTimes = RecentTimes()
   /// When the last momentum of the current step's quorum arrived.
@@ -88,13 +88,14 @@ struct ArrivalCounter {
     for position in Set(selected).compactMap(position(of:)) { byWorker[position].counts.used += 1 }
   }
 
-  /// When a *straggler* has had the `allowed` time since it got its model; nil if `worker` may not be treated as one.
+  /// The extended deadline for a *straggler*: the time at which its model was sent, plus `allowed`. Nil if `worker`
+  /// does not qualify.
   ///
   /// A straggler is fast enough, but has begun `step` late, as after a restart. It would begin the next step late, too,
   /// and so on. One longer step brings it back. For example, the others need 120 s, and the straggler 145 s of the 150
   /// s that are allowed. If it begins 60 s late, the step ends after 205 s, and all begin the next one together.
   ///
-  /// A Byzantine worker can act like that to double a step, so extensions are rationed.
+  /// A Byzantine worker could pose as a straggler to double a step's time, so `extensionPeriod` limits extensions.
   func extendedDeadline(of worker: NodeID, in step: Int, allowing allowed: Duration) -> Duration? {
     guard let record = position(of: worker).map({ byWorker[$0] }) else { return nil }
     let hasSentSinceExtension = record.counted >= record.extendedIn

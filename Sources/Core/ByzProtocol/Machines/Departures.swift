@@ -30,8 +30,8 @@ struct Departures {
     inherited.remove(peer)
   }
 
-  /// Records a message of `peer`. Returns whether it shows that the peer has begun again since it left, as it does if
-  /// it still runs when a new generation begins.
+  /// Records a message from `peer`. Returns whether it shows that an `inherited` departure no longer holds: a peer that
+  /// is still running when a new generation begins takes part again.
   mutating func hear(_ message: Message, from peer: NodeID) -> Bool {
     if !message.isFarewell { unheard.remove(peer) }
     guard case .request = message else { return false }
@@ -59,7 +59,7 @@ struct Departures {
 }
 
 extension Group {
-  /// max(f, n - q) + 1: if so many of the group have left, the other nodes stop.
+  /// The number of departures from this group at which the other nodes stop: max(f, n - q) + 1.
   package var departuresToStop: Int { max(byzantine, count - quorum) + 1 }
 }
 

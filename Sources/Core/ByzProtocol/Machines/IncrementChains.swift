@@ -43,12 +43,13 @@ struct IncrementChains {
     return nil
   }
 
-  /// Makes a base of a whole model. On a slow link, its step may be over before a quorum has arrived.
+  /// Records a whole model as the base for this server's increments. On a slow link, the step may end before a quorum
+  /// arrives, so this cannot wait for `rebase`.
   mutating func note(_ model: Vector, of step: Int, from server: NodeID) {
     servers[server]?.own = Base(step: step, model: model)
   }
 
-  /// Makes a base of the `parameters` that the worker has made of the `models` of `step`.
+  /// Makes `parameters`, the median of the `models` of `step`, the base for later increments.
   mutating func rebase(on parameters: Vector, of step: Int, from models: [(sender: NodeID, vector: Vector)]) {
     for (id, var server) in servers {
       server.common = Base(step: step, model: parameters)

@@ -3,7 +3,7 @@ struct Lingering {
   private let peers: [NodeID]
   /// The peers that are neither done nor convicted.
   private var unfinished: Set<NodeID>
-  /// What the node has told its peers; nil until it lingers.
+  /// The `done` or `left` message that the node sent to its peers; nil until it lingers.
   private var farewell: Message?
   /// Whether the node has finished. It then ignores all events.
   private(set) var isOver = false
@@ -37,6 +37,6 @@ struct Lingering {
     return [.finish]
   }
 
-  /// A peer that has reconnected or still sends requests may not know that this node is done.
+  /// Repeats the farewell, if any. A peer that has reconnected or still sends requests may have missed it.
   func resendDone(to peer: NodeID) -> [Action] { farewell.map { [.send($0, to: [peer])] } ?? [] }
 }

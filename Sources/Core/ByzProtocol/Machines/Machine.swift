@@ -1,10 +1,38 @@
+// ByzProtocol has the training protocol of servers and workers, written as state machines. A `Machine` takes an `Event`
+// and returns `Action`s, which its caller performs. In each step, a `WorkerMachine` computes a gradient at the servers'
+// model and sends them its momentum, and a `ServerMachine` aggregates the momentums and updates its model.
+// `GenerationMachine` wraps either one to recover from restarts, and `SigningMachine` to control what it signs.
+// `Message` lists what nodes send each other, and `ProtocolConfiguration` describes the run. The invariants are:
+//
+// - Machines are deterministic. They have no sockets and no clock, so the simulator runs the same code as real nodes.
+// - No peer's message is trusted. An invalid one is dropped and counted (`Rejection`).
+// - An honest node never signs two different vectors of one kind, step and generation, even across restarts.
+//   Checkpoints are the only exception.
+//
+// Terms and symbols (`Documentation/reference/glossary.md` has more):
+//
+// - n, f, q: the number of nodes of a role, how many of them may be Byzantine, and the *quorum*: how many nodes'
+//   vectors are needed to proceed. The suffix _ps stands for (parameter) servers, and _w for workers.
+// - theta, d, eta: the model's parameters, their number, and the learning rate.
+// - R: the number of recent steps whose vectors a node keeps for slower peers.
+// - Delta: the assumed bound on message delays, set by `delta_ms`. Names in this style are fields of the topology file.
+// - momentum: a moving average of a worker's gradients. The *rule* aggregates the momentums of a step.
+// - gather: every T steps, the servers exchange their models and move to the median.
+// - grace period: the time for which a node that has its quorum waits for the remaining vectors.
+// - agreement on inputs: the servers' vote on which vectors a step or gather uses. In a *dispute*, the votes differ.
+// - adopt: to catch up by taking the median of other servers' newer models.
+// - increment: the quantized change of a model in one step, sent instead of the whole model.
+// - equivocate: to sign conflicting vectors. The two signatures *convict* the node, and its peers stop waiting for it.
+// - generation: a numbered period of the run. If restarts stall it, all nodes resume from checkpoints in a new one.
+// - linger: to keep answering slower peers after the node's own last step.
+
 import ByzNumerics
 
 /// The state machine of a node: events go in, actions come out.
 ///
-/// It has no input or output, no clock and no randomness: the same events at the same times give the same actions, bit
-/// for bit. Real processes and the simulator run the same machines. A Byzantine node is an honest machine whose actions
-/// are rewritten.
+/// It has no I/O, no clock and no randomness: the same events at the same times give the same actions, bit for bit.
+/// Real processes and the simulator run the same machines. A Byzantine node is an honest machine whose actions are
+/// rewritten.
 ///
 ///     var actions = machine.handle(.start, at: clock.now)
 ///     while true {
@@ -49,14 +77,14 @@ package protocol Machine: Sendable {
 package enum Event: Sendable {
   /// The node starts. This event comes first, and only once.
   case start
-  /// A message arrived over the link of this peer, whatever origin it claims. Where vectors are signed, `signed` is the
-  /// statement of the vector's author, with a valid signature.
+  /// A message arrived on the link from this peer, which need not be its author. If the run signs vectors, `signed` is
+  /// the author's statement about the vector, and its signature has been verified.
   case received(Message, from: NodeID, signed: SignedStatement? = nil)
   /// The reply to `Action.enter`: all checkpoints of the node.
   case restored([Checkpoint])
-  /// This checkpoint of a server is now on its disk. A slow or full disk does not get all that `Action.save` asks for.
+  /// A server's checkpoint has reached the disk. If the disk is slow or full, not every `Action.save` gets this reply.
   indirect case saved(Checkpoint)
-  /// The node has lost its records, and may not sign all vectors of its generation.
+  /// The node has lost its record of what it signed, so it must not sign some or all vectors of this generation.
   case cannotSign
   /// The given node is proven to have equivocated.
   case convicted(NodeID)
@@ -66,16 +94,16 @@ package enum Event: Sendable {
   case gradient(step: Int, draw: Int, Vector, loss: Double, weight: Float = 1)
   /// The worker's own training loop has ended. This event replaces the gradient of `step`.
   case left(step: Int)
-  /// The time of a `schedule` action is over.
+  /// A timer that `Action.schedule` started has fired.
   case timer(Timer)
-  /// An accomplice of a faulty node leaked this message of a node. Honest machines never receive this event.
+  /// A colluding Byzantine node leaked a message that the given node sent. Honest machines never receive this event.
   case overheard(Message, of: NodeID)
 }
 
-/// The wait that a timer belongs to. Only `Action.enter` cancels timers: a machine ignores those whose
-/// wait is over.
+/// Identifies a timer by what the node waits for. Only `Action.enter` cancels timers, so a machine must ignore those
+/// that it no longer needs.
 package enum Timer: Hashable, Sendable {
-  /// A part of the grace period is over.
+  /// The grace period, or one of its consecutive parts, is over (`QuorumWait`).
   case grace(VectorKind, step: Int)
   /// A part of the wait for a pulled model is over. `attempt` counts the servers tried in this step, from 0.
   case pull(step: Int, attempt: Int)
@@ -115,20 +143,22 @@ package enum Action: Sendable {
   case schedule(Timer, afterMilliseconds: Int)
   /// Record a report for metrics and progress.
   indirect case report(Report)
-  /// Act on the end of a worker's own training loop.
+  /// Handle the end of this node's training: it has the final model, or nodes have left the run early.
   case notify(Notice)
   /// Write the checkpoint to disk. Nothing waits for it, unless it is of the last step.
   indirect case save(Checkpoint)
   /// Tell the operator.
   indirect case warn(ResumeWarning)
-  /// Persist what the node's next process must know.
+  /// Persist the state that the node needs after a restart, such as its generation.
   indirect case promise(CrossGenerationState.Durable)
   /// Move the links to this generation, cancel all timers except those of faults, and write the checkpoints to disk.
-  /// The next event must be `restored`. `claimants` have claimed a restart in the generation that ends.
+  /// The next event must be `restored`. `claimants` are the nodes that said they had restarted, in the generation that
+  /// ends or a later one.
   case enter(generation: Int, saving: [Checkpoint], claimants: [NodeID])
-  /// Persist that this node may have signed vectors of all positions below the given one.
+  /// Persist a limit below which this node may sign vectors. After a restart it signs nothing below that limit, so it
+  /// cannot contradict itself (`SigningGuard`).
   case reserve(below: SigningPosition)
-  /// Persist the first signed statement that this node knows of the statement's author, or one of a final model.
+  /// Persist a signed statement: either the first one known from its author, or a signature of a final model.
   case persist(SignedStatement)
   /// Persist this proof that a node has equivocated.
   case convict(Evidence)
@@ -182,10 +212,10 @@ package enum Report: Sendable {
   /// A faulty worker forged its vector from this many momentums of honest workers, which it overheard or else estimated
   /// from its own gradients.
   case forged(step: Int, samples: Int, areOverheard: Bool)
-  /// How many momentums up to `step` arrived in time and were used: of all workers by a server's counts, or of the
-  /// reporting worker by the median of the servers' counts.
+  /// How many momentums up to `step` arrived in time and were used. A server reports its counts for all workers. A
+  /// worker reports the median of the counts that servers sent it.
   case counted(step: Int, [NodeID: MomentumCounts])
-  /// Something about the inputs of `step`, or of the gather after it.
+  /// A notable event, such as a missed deadline, while collecting the inputs of `step` or of the gather after it.
   case inputs(step: Int, InputReport)
 
   /// Whether servers measure the noise of the momentums that lead to `step`. That takes several passes over the
@@ -208,13 +238,13 @@ package enum Rejection: String, CaseIterable, Sendable {
   case unexpected
   /// The run has no such step.
   case outOfRange
-  /// The vector does not have d elements.
+  /// The vector has the wrong number of elements.
   case wrongDimension
   /// The vector contains a NaN or an infinity.
   case nonFinite
   /// The momentum has a negative weight. It still completes a quorum, with the weight 0.
   case negativeWeight
-  /// The vector is not the decided one that the receiver has requested.
+  /// A fetched vector does not have the hash that the servers agreed on.
   case wrongHash
   /// A server's increments do not lead to its model. An honest one can cause that if it differs from the others.
   case wrongIncrements

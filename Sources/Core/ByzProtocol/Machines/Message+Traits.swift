@@ -1,7 +1,7 @@
 import ByzNumerics
 
 extension Message {
-  /// All that links need to know of a message without understanding it.
+  /// The properties by which links route, queue and count a message.
   package struct Traits {
     /// The name under which the message is counted.
     package let name: String

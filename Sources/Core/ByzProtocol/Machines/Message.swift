@@ -57,14 +57,14 @@ package enum Message: Hashable, Sendable {
   /// The quantized change from the sender's model of `step` to its next one. It is not signed, since a worker uses the
   /// result only if that has the hash which the sender has signed (`IncrementChains`).
   case increment(step: Int, Vector)
-  /// As the request for the model of `step`, from a worker that has that of the earlier step `base`.
+  /// Requests the model of `step` as increments from the model of the earlier step `base`, which the worker has.
   case incrementRequest(step: Int, base: Int)
   /// What the sender, a server, has said in an agreement on inputs.
   indirect case agreement(AgreementMessage)
   /// A decided vector that the receiver has requested in its agreement message. Only its hash shows that the given node
   /// made it.
   indirect case input(InstanceID, Vector, of: NodeID)
-  /// A server measures its distance from the receiver at the beginning of `step` (`RoundTrips`).
+  /// Measures the round-trip time between two servers at the beginning of `step` (`RoundTrips`).
   case ping(step: Int)
   /// The reply to the ping of `step`.
   case pong(step: Int)
@@ -103,10 +103,11 @@ package enum Message: Hashable, Sendable {
     }
   }
 
-  /// The hash of the vector that the message has, or in whose place it is sent.
+  /// The hash of the message's vector, or the hash that is sent instead of a vector.
   var vectorHash: Statement.Hash? { if case .hash(_, _, let hash) = self { hash } else { vector?.hash } }
 
-  /// The step of the sender's own vector or hash in the message, if it may sign only one such vector.
+  /// The step of the sender's own vector or hash, for which it must never sign a different one. Nil for checkpoints and
+  /// all other messages.
   package var committedStep: Int? {
     switch self {
     case .vector(let kind, let step, _), .hash(let kind, let step, _): kind == .checkpoint ? nil : step

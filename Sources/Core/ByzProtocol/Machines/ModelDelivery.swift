@@ -28,7 +28,7 @@ extension ProtocolConfiguration {
     }
   }
 
-  /// The servers whose model of `step` a worker gets without a request, be it by way of a hash.
+  /// The servers that send `worker` their model of `step`, or its hash, without a request.
   package func modelSenders(to worker: Int, at step: Int) -> [NodeID] {
     quorums.serverIDs.filter { agreesOnInputs || delivery(from: $0, to: .worker(worker), at: step) == .model }
   }

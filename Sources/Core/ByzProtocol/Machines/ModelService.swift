@@ -46,8 +46,8 @@ struct ModelService {
   /// The step for which `worker` waits; nil if it does not wait.
   func awaitedStep(of worker: NodeID) -> Int? { waiting[worker]?.step }
 
-  /// Momentums can overtake each other. The worker's request for the newest step counts, and at the same step that for
-  /// a model rather than a hash.
+  /// Stores a request until its model exists. Requests can arrive out of order, so the one for the newest step wins. At
+  /// the same step, a request for a hash does not replace an earlier request.
   mutating func postpone(_ request: Request, of worker: NodeID) {
     // A request for the next model may have overtaken the momentum, and remains valid.
     if request.delivery == .nothing { return dropRequest(of: worker, upTo: request.step - 1) }
@@ -68,8 +68,8 @@ struct ModelService {
     if let update = update.take(), update.step == step - 1, update.result == model {
       increments.keep(update.increment.spilled, of: update.step)
     } else {
-      // Peers need the whole model, and have not caused that.
-      replies.renewRations()
+      // No increment leads to this model, so peers need all of it through no fault of their own.
+      replies.renewQuotas()
     }
     let due = waiting.filter { $0.value.step <= step }.sorted { $0.key < $1.key }
     var sent: [(message: Message, receivers: [NodeID])] = []
@@ -93,7 +93,7 @@ struct ModelService {
 
   // MARK: Answers
 
-  /// Sends `peer` those of the vectors that it has requested which it did not get a moment ago.
+  /// Sends `peer` the requested `messages` that `ReplyThrottle` permits.
   mutating func answer(_ peer: NodeID, with messages: [Message], at time: Duration) -> [Action] {
     replies.send(messages, to: peer, at: time)
   }
@@ -101,7 +101,8 @@ struct ModelService {
   /// The models of `first` and later steps, newest first, since a server that has fallen behind continues from that.
   func history(from first: Int) -> [Message] { models.vectors(from: first).map { .vector(.model, step: $0, $1) } }
 
-  /// What `worker` gets of `model` now. Beyond its ration that is the hash, which another server's model may resolve.
+  /// The messages that deliver `model` to `worker`. A worker that has used up its quota gets only the hash, which it
+  /// may be able to match with another server's model.
   mutating func reply(_ delivery: ModelDelivery, of model: Vector, step: Int, to worker: NodeID, at time: Duration)
     -> [Message]
   {

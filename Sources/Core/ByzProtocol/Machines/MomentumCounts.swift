@@ -22,8 +22,8 @@ package struct MomentumCounts: Hashable, Codable, Sendable {
   /// The lower median of `neededMicroseconds` over the workers for which it is known.
   package var medianNeededMicroseconds = 0
 
-  /// From so many steps on, the times are those of usual steps: their median leaves out the first, in which programs
-  /// load their data.
+  /// The minimum number of steps for representative times. The median then excludes the slow first step, in which
+  /// programs load their data.
   package static let minSteps = 3
 
   package init() {}

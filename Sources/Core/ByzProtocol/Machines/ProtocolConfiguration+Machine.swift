@@ -40,7 +40,7 @@ extension ProtocolConfiguration {
       signing?.signedFinalModel = model
     }
     var machine: any Machine = trainer
-    // Fewer servers cannot agree on a generation.
+    // Agreement on a generation needs n_ps > 3 f_ps.
     if quorums.hasServerMajority {
       machine = GenerationMachine(trainer, self, start: start, newest: newest, makeMachine: resumed)
     }

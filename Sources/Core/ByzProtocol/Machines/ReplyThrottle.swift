@@ -4,14 +4,14 @@
 /// answered again, after ever longer pauses. With `retry_ms` = 250 and a request every 3 ms, replies go out after 0,
 /// 125, 375, 875, 1875, 2875, ... ms. The first pause is at least as long as the vector takes at 1 Gbit/s.
 ///
-/// In a quantized run, one model is as large as the vectors of 4 or 8 steps. So each peer also has a *ration*: the
-/// bytes of two models in every 8 or 16 steps. Models and repeated replies count against it. A server that is behind
-/// needs 2 f_ps + 1 models of one step. So all nodes renew the rations at the same steps, and each author of forwarded
-/// models has a further ration of one model.
+/// In a quantized run, one model is as large as the vectors of 4 steps (`int8`) or 8 steps (`int4`). So each peer also
+/// has a *quota*: the bytes of two models per period of 8 or 16 steps. Models and repeated replies count against it. A
+/// lagging server needs 2 f_ps + 1 models of one step. So all nodes renew the quotas at the same steps, and forwarded
+/// models have a separate quota of one model per author.
 ///
-/// A run can need a peer that has used up its ration. So a peer may *overdraw* once a step takes twice the usual time.
-/// Its models may themselves make steps late, so that factor doubles after each step in which it does, up to 8 or 16.
-/// It halves again after each period in which the peer has kept to its ration.
+/// The run may depend on a peer that has used up its quota. So a peer may *burst*, that is, exceed its quota, once a
+/// step has taken twice the usual time. Bursts can themselves delay steps, so this threshold doubles after each step
+/// with a burst, up to 8 or 16. It halves after each period in which the peer stays within its quota.
 struct ReplyThrottle {
   private struct Request: Hashable {
     /// Nil for an increment.
@@ -30,16 +30,16 @@ struct ReplyThrottle {
   private let precision: Precision
   /// When each request was last granted, and the pause after that.
   private var granted: [Request: (at: Duration, pause: Duration)] = [:]
-  /// How much of each ration is used in `period`, in quantized vectors.
+  /// How much of each quota is used in `period`, in quantized vectors.
   private var used: [Account: Int] = [:]
   private var period = 0
-  /// The peers that have overdrawn in this step.
-  private var overdrawn: Set<NodeID> = []
-  /// The peers that have asked for more than their ration in `period`.
+  /// The peers that were allowed to exceed their quota in this step.
+  private var burstingPeers: Set<NodeID> = []
+  /// The peers that have asked for more than their quota in `period`.
   private var exhausted: Set<NodeID> = []
-  /// From which `lateness` on a peer may overdraw, if it has done so before.
+  /// The minimum `lateness` at which each peer may burst; 2 for peers without an entry.
   private var minLateness: [NodeID: Double] = [:]
-  /// The time of the node's step so far, as a multiple of the usual time; nil while nothing is rationed.
+  /// The duration of the current step so far, as a multiple of the usual duration; nil while no quotas apply.
   var lateness: Double?
 
   init(_ settings: ProtocolSettings, dimension: Int, precision: Precision = .float32) {
@@ -47,7 +47,7 @@ struct ReplyThrottle {
     self.precision = precision
   }
 
-  private var ration: Int { 2 * precision.vectorsPerModel }
+  private var quota: Int { 2 * precision.vectorsPerModel }
 
   /// Whether `peer` gets `message` in reply to a request at `time`.
   mutating func grant(_ message: Message, to peer: NodeID, at time: Duration) -> Bool {
@@ -63,12 +63,12 @@ struct ReplyThrottle {
     if let last, time < last.at + last.pause { return false }
     if let lateness, last != nil || request.kind == .model {
       let cost = message.vector?.quantization == nil ? precision.vectorsPerModel : 1
-      if used[request.account, default: 0] + cost <= (request.account.author == nil ? ration : ration / 2) {
+      if used[request.account, default: 0] + cost <= (request.account.author == nil ? quota : quota / 2) {
         used[request.account, default: 0] += cost
       } else {
         exhausted.insert(peer)
         guard lateness >= minLateness[peer, default: 2] else { return false }
-        overdrawn.insert(peer)
+        burstingPeers.insert(peer)
       }
     }
     granted[request] = (time, last.map { min($0.pause * 2, minPause * 8) } ?? minPause)
@@ -79,7 +79,7 @@ struct ReplyThrottle {
     messages.filter { grant($0, to: peer, at: time) }.map { .send($0, to: [peer]) }
   }
 
-  mutating func renewRations() { used = [:] }
+  mutating func renewQuotas() { used = [:] }
 
   /// Called once in each step, with the oldest `step` that the node keeps.
   ///
@@ -89,12 +89,12 @@ struct ReplyThrottle {
       // Increments lead to a kept model from older ones.
       request.step >= step - (request.kind == nil ? precision.vectorsPerModel : 0) || served.contains(request.step)
     }
-    for peer in overdrawn { minLateness[peer] = min(2 * minLateness[peer, default: 2], Double(ration)) }
-    overdrawn = []
-    guard step / ration != period else { return }
-    period = step / ration
+    for peer in burstingPeers { minLateness[peer] = min(2 * minLateness[peer, default: 2], Double(quota)) }
+    burstingPeers = []
+    guard step / quota != period else { return }
+    period = step / quota
     for (peer, factor) in minLateness where !exhausted.contains(peer) { minLateness[peer] = max(2, factor / 2) }
     exhausted = []
-    renewRations()
+    renewQuotas()
   }
 }

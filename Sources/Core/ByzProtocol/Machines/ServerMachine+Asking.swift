@@ -1,11 +1,13 @@
 /// Requests for the vectors that a server lacks.
 extension ServerMachine {
+  /// The peers whose vector for the current step or gather has not arrived.
   var missing: [NodeID] { phase.isTraining ? inputs.awaited.missing(step) : [] }
 
   func ask(_ peers: [NodeID]) -> [Action] {
     peers.isEmpty ? [] : [.send(.request(inputs.wait.kind, step: step), to: peers)]
   }
 
+  /// Handles the retry timer: requests the missing vectors again, and tries to catch up if the step is late.
   mutating func retry() -> [Action] {
     inputs.wait.requestCount += 1
     inputs.wait.retriedAt = now
@@ -17,7 +19,7 @@ extension ServerMachine {
       [inputs.waitPolicy.scheduleRetry(of: inputs.wait, at: now)] + (inputs.agreement?.askAgain(at: now) ?? [])
     // Unless the step is late, the missing vectors may well be in flight.
     guard inputs.waitPolicy.isLate(at: now) else { return ask(missing) + again }
-    if inputs.agreement?.isUnderWay == true, !isPastAgreement { return ask(missing) + again }
+    if inputs.agreement?.isUnderWay == true, !maySkipAgreement { return ask(missing) + again }
     if isHonestWorker(past: step) {
       if inputs.wait.requestsWhileBehind == 0 { inputs.wait.behindSince = now }
       inputs.wait.requestsWhileBehind += 1
@@ -33,13 +35,14 @@ extension ServerMachine {
     return ask(missing) + (postponesHistory ? [] : requestHistory()) + again + limitAgreementIfPassed()
   }
 
-  /// Whether a dispute can explain that a quantized step is late. Models would then only fill the links for many steps.
+  /// Whether a late server of a quantized run should not request the other servers' models yet. A dispute could still
+  /// explain the delay, and each whole model costs as much traffic as several quantized vectors.
   private var postponesHistory: Bool {
     configuration.isQuantized && inputs.hasQuorum && !isHonestWorker(past: step)
       && now - inputs.wait.startedAt < .milliseconds(configuration.maxAgreementDelayMilliseconds)
   }
 
-  /// Whether an honest worker is past `step`: f_w + 1 workers are.
+  /// Whether f_w + 1 workers are past `step`, which proves that an honest one is.
   func isHonestWorker(past step: Int) -> Bool {
     // A closure would copy the whole machine.
     var ahead = 0
@@ -51,12 +54,13 @@ extension ServerMachine {
     return ahead > configuration.quorums.workers.byzantine
   }
 
-  /// If an honest worker is past this step, its momentum was lost or overtaken, and is requested before the retry
-  /// timer. If the worker no longer keeps it, only other servers can help.
+  /// Requests the missing vectors once, ahead of the retry timer, if an honest worker is past this step. They were then
+  /// probably lost or reordered. If that worker has already discarded the step, the server may also request other
+  /// servers' models in order to catch up.
   mutating func askIfBehind() -> [Action] {
     guard !inputs.wait.hasRequestedEarly, isHonestWorker(past: step) else { return [] }
     inputs.wait.hasRequestedEarly = true
     let isForgotten = isHonestWorker(past: step + configuration.settings.retainedSteps - 1)
-    return ask(missing) + (isForgotten && isPastAgreement ? requestHistory() : [])
+    return ask(missing) + (isForgotten && maySkipAgreement ? requestHistory() : [])
   }
 }

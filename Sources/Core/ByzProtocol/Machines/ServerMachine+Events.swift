@@ -1,11 +1,11 @@
 import ByzNumerics
 
-/// How a server reacts to each event. Whatever may complete its inputs ends with `advance`.
+/// Event handling. Every event that can complete the inputs of a step or gather leads to a call of `advance`.
 extension ServerMachine {
   package mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     if phase.isTraining { inputs.recordWait(of: time - now) }
     now = time
-    service.replies.lateness = phase.isTraining ? inputs.waitPolicy.latenessForRations(at: now) : nil
+    service.replies.lateness = phase.isTraining ? inputs.waitPolicy.latenessForQuotas(at: now) : nil
     if case .reconnected(let peer) = event { noteReturn(of: peer) }
     if lingering.isOver { return [] }
     switch (phase, event) {

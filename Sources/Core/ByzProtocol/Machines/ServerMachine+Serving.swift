@@ -1,19 +1,20 @@
-/// Which model a request gets (`ModelService`).
+/// Replies to requests for models. This file chooses the step to send, and `ModelService` stores the models.
 extension ServerMachine {
   /// Answers a request with the model of `first`, so that a worker that asks several servers gets models of one step.
   /// If the server no longer keeps that, it sends its newest.
   mutating func serve(_ worker: NodeID, modelFrom first: Int, as delivery: ModelDelivery = .model) -> [Action] {
     // The worker may have restarted, and its explicit request replaces earlier ones.
     if first > step || isResuming { service.dropRequest(of: worker) }
-    // A worker always begins by asking for step 0. Once no server needs that any more, computing it would cost a round.
-    let isStartOver = first == 0 && step >= 2 && !configuration.isSynchronous
-    return deliver(delivery, of: isStartOver ? service.models.newest?.step ?? 0 : first, to: worker)
+    // A worker always starts by requesting step 0. If the run is well past that, send the newest model, so that the
+    // worker does not compute a gradient that no server needs.
+    let isStaleFirstRequest = first == 0 && step >= 2 && !configuration.isSynchronous
+    return deliver(delivery, of: isStaleFirstRequest ? service.models.newest?.step ?? 0 : first, to: worker)
   }
 
   /// Answers a momentum of `step`, which requests the next model or a newer one.
   mutating func serve(_ worker: NodeID, whatFollows step: Int, isLate: Bool) -> [Action] {
     let next = max(step + 1, service.models.newest?.step ?? 0)
-    // A synchronous worker that is late cannot know whose turn it is.
+    // In a synchronous run, servers take turns sending the model. A late worker cannot know whose turn it is.
     let isOutOfTurn = isLate && configuration.isSynchronous
     let delivery = isOutOfTurn ? .model : configuration.delivery(from: id, to: worker, at: next)
     return deliver(

@@ -19,8 +19,8 @@ extension ServerMachine {
     catchUp.forget(before: oldestKept)
   }
 
-  /// Where the steps of a synchronous run are slow, a request tells the workers that do not get this server's model
-  /// that it has reached `step`.
+  /// In a synchronous run with slow steps, tells the workers that do not get this server's model that it has reached
+  /// `step`. A request for their momentum serves as the announcement.
   func announceStep() -> [Action] {
     guard configuration.isSynchronous, inputs.waitPolicy.mayStepsSeemSlow else { return [] }
     return ask(missing.filter { configuration.delivery(from: id, to: $0, at: step) == .nothing })
@@ -65,7 +65,8 @@ extension ServerMachine {
     return result
   }
 
-  /// Statistics of the model, such as running means, are the median of the workers', or their weighted average.
+  /// Appends the model's statistics, such as running means: the median of the workers' values, or their weighted
+  /// average.
   private func appendingStatistics(of received: StepInputs, to trained: Vector) -> Vector {
     guard configuration.statistics > 0 else { return trained }
     let range = trained.count..<configuration.dimension
@@ -75,15 +76,15 @@ extension ServerMachine {
     return trained.joined(with: average.selected.isEmpty ? model.part(range) : average.vector)
   }
 
-  func reportIfFew(_ momentums: StepInputs) -> [Action] {
+  func reportIfFewMomentums(_ momentums: StepInputs) -> [Action] {
     let tolerated = configuration.quorums.workers.byzantine - momentums.convicted
     return momentums.vectors.count > 3 * tolerated ? [] : [.report(.inputs(step: step, .few))]
   }
 
   // MARK: - Gather
 
-  /// Sends the server's `own` model, or its hash where honest servers have the same, and begins to wait for the
-  /// others'.
+  /// Sends the server's `own` model to the other servers, and starts waiting for theirs. Servers that agree on inputs
+  /// normally have equal models, so they send only the hash.
   mutating func exchange(_ own: Vector) -> [Action] {
     // The momentums of this step are no longer needed.
     inputs.momentums.inbox.want(step + 1)
@@ -96,21 +97,22 @@ extension ServerMachine {
       let hash = Message.hash(.gatherModel, step: step, own.hash)
       sending = [.report(.inputs(step: step, .sentHash(of: own))), .send(hash, to: others)]
     }
-    // The hash of the memory leaves first, so that each server which has the model has that, too.
+    // Send the hash of the rule's memory first, so that it arrives before the model.
     return waiting + memory + sending + inputs.offer(own, of: step, by: id, at: now) + inputs.resolveHashes(at: now)
   }
 
-  /// In the last gather, the model of more than half of all servers, which is an honest one's. Servers then end with
-  /// the same model, and can all sign it, even if one of them differed before and this agreement fails.
+  /// In the last gather, returns the model that more than half of all servers hold, if any. One of them is honest.
+  /// Choosing it lets all servers sign the same final model, even if one had drifted and this agreement fails.
   ///
-  /// Earlier gathers must contract: a Byzantine server could give each half of the honest ones its own majority.
+  /// Earlier gathers must use the median: a Byzantine server could give each half of the honest ones its own majority.
   func finalMajority(of models: [Vector]) -> Vector? {
     guard configuration.agreesOnInputs, step == configuration.training.steps - 1 else { return nil }
     let servers = configuration.quorums.servers.count
     return models.first { one in 2 * models.count { $0 == one } > servers }
   }
 
-  /// Nil with momentum at the server, where an aggregate does not move the model by the rate.
+  /// How the gather moved the model, for the rule's memory. Nil with momentum at the server, because an update is then
+  /// not simply the learning rate times the aggregate.
   func gatherMove(from own: Vector, to median: Vector) -> GatherMove? {
     guard configuration.training.momentum?.location != .server else { return nil }
     let statistics = configuration.statistics
@@ -122,8 +124,8 @@ extension ServerMachine {
 
   /// Clears the rule's memory if the agreed hashes of the servers' memories show that honest ones differ.
   ///
-  /// Clearing costs accuracy. So f servers alone can cause it only in every tenth comparison, which repairs the memory
-  /// of a single honest server.
+  /// Clearing costs accuracy, so it normally takes more than f_ps deviating hashes, which attackers alone cannot
+  /// supply. In every tenth comparison, one deviating or missing hash is enough. That repairs a single honest server.
   mutating func clearMemory(ifNeededBy memories: HashVector) -> [Action] {
     let filled = memories.filter(\.isHash)
     let common = filled.map { one in filled.count { $0 == one } }.max() ?? 0
@@ -147,6 +149,7 @@ extension ServerMachine {
       + move(to: next, with: result)
   }
 
+  /// Makes `model` the model of `step`, and starts that step. At the end of the run, the server lingers instead.
   mutating func move(to step: Int, with model: Vector) -> [Action] {
     let model = configuration.resources.sharedModel(model).spilled
     progress.stage = .training

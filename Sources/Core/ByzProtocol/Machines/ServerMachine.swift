@@ -4,8 +4,8 @@ import ByzNumerics
 /// The state machine of a server: aggregate a quorum of momentums, and update the model. After every T steps, gather:
 /// take the `widenedMedian` of a quorum of servers' models (Distributed Median Contraction).
 ///
-/// By default, the servers first agree on which momentums and models they use (`InputSource`). The algorithm is at
-/// the end of this file, and `ServerMachine+Events.swift` has what drives it.
+/// By default, the servers first agree on which momentums and models they use (`InputSource`). The algorithm is at the
+/// end of this file, and the event handling is in `ServerMachine+Events.swift`.
 ///
 /// In a synchronous run, it waits up to Delta for all workers, or in a gather for all servers, and sends its model only
 /// to the workers whose turn it is.
@@ -13,7 +13,7 @@ import ByzNumerics
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), section 3.2.
 package struct ServerMachine: TrainingMachine {
   enum Phase {
-    /// Finds out after a restart where the others are, or which checkpoint all can resume from.
+    /// After a restart: waits for the other servers' models, or for agreement on a checkpoint to resume from.
     case resuming
     /// Scatter: waits for momentums of `step`.
     case collecting
@@ -46,14 +46,15 @@ package struct ServerMachine: TrainingMachine {
   var now = Duration.zero
   /// The inputs of the last update, for the next report; nil if the model was adopted.
   var aggregated: (contributors: [NodeID], selected: [NodeID], sample: AggregationSample?)?
+  /// The state that the aggregation rule carries from step to step.
   package internal(set) var ruleMemory: RuleMemory
-  /// The momentum of the aggregates, if servers have it. Gathers align models, but not these momentums.
+  /// The moving average of the aggregates, if the run applies momentum at the server. Gathers do not synchronize it.
   var recursion: MomentumRecursion
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
   var recentCheckpoints: [Checkpoint] = []
   var resumption: Resumption
-  /// The final model of this server's previous process. It resumes from this, since late nodes still need it, and it
-  /// may sign no other.
+  /// The final model, if this server completed the run before it restarted. The server resumes from it, because slow
+  /// nodes still need that model and the server must not sign a different one.
   var previousResult: Checkpoint?
   var lingering: Lingering
   /// The last step in which this server has reported a stall.
@@ -83,7 +84,7 @@ package struct ServerMachine: TrainingMachine {
     recursion = MomentumRecursion(configuration.training, at: .server)
     lingering = Lingering(for: others + workers)
     for peer in state.durable.departures.keys { _ = lingering.release(peer) }
-    // Restarted servers have lost their memories, and agreeing ones need equal ones.
+    // Servers that agree on inputs need equal rule memories. Restarted servers have lost theirs, so all start empty.
     ruleMemory = configuration.agreesOnInputs ? RuleMemory() : state.ruleMemory
     if checkpoints == nil { recentCheckpoints = [Checkpoint(step: 0, model: model)] } else { phase = .resuming }
     resumption = Resumption(of: id, from: checkpoints ?? recentCheckpoints, in: configuration)
@@ -134,11 +135,11 @@ package struct ServerMachine: TrainingMachine {
     return publishModel() + inputs.begin(step, at: now) + announceStep() + advance()
   }
 
-  /// Continues if the inputs of this step or gather are there.
+  /// Performs the update or completes the gather if its inputs are ready. Otherwise keeps waiting for them.
   mutating func advance() -> [Action] {
     guard phase.isTraining else { return [] }
     defer { progress.grace = phase.isTraining ? inputs.graceLength : nil }
-    if isDeserted { return stop(after: .worker) }
+    if haveTooManyWorkersLeft { return stop(after: .worker) }
     let requests = inputs.hasQuorum ? [] : askIfBehind()
     switch (inputs.poll(at: now), phase) {
     case (.waiting(let actions), _): return requests + actions + (awaitsDecision ? askIfBehind() : [])
@@ -156,7 +157,7 @@ package struct ServerMachine: TrainingMachine {
       phase = .diverged
       return [.diverge(step: step)]
     }
-    let notices = resumption.takeWarning(atUpdateOf: step) + reportIfFew(momentums)
+    let notices = resumption.takeWarning(atUpdateOf: step) + reportIfFewMomentums(momentums)
     return notices + (configuration.gathers(after: step) ? gather(updated) : completeStep(with: updated))
   }
 

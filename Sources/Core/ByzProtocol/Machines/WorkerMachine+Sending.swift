@@ -2,6 +2,7 @@ import ByzNumerics
 
 /// How a worker turns a gradient into its momentum, and what it sends again on request.
 extension WorkerMachine {
+  /// Completes a step: updates the momentum with `gradient`, sends it to all servers, and waits for the next model.
   mutating func finish(_ candidate: Candidate, gradient: Vector, loss: Double) -> [Action] {
     let step = candidate.step
     restoreMomentum(for: step)

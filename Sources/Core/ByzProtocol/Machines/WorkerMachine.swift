@@ -51,7 +51,7 @@ package struct WorkerMachine: TrainingMachine {
   /// The servers whose model was missing when the worker last waited for it.
   var absentees: Set<NodeID> = []
   var estimator: MomentumEstimator
-  /// What the worker reports with its momentum, if the rule has weights.
+  /// The weight that the worker sends with its momentum if the rule is `fedavg`, usually its number of examples.
   private(set) var weight: Float = 1
   var divergence: DivergenceDetector
   /// The saved checkpoints that are still ahead of the worker, kept because the servers may jump to their steps.
@@ -136,7 +136,7 @@ package struct WorkerMachine: TrainingMachine {
 
   package mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
-    replies.lateness = lingering.hasBegun ? nil : waitPolicy.latenessForRations(at: now)
+    replies.lateness = lingering.hasBegun ? nil : waitPolicy.latenessForQuotas(at: now)
     if case .reconnected(let peer) = event, departures.forget(peer) { lingering.expect(peer) }
     if lingering.isOver { return [] }
     switch (phase, event) {
@@ -162,9 +162,9 @@ package struct WorkerMachine: TrainingMachine {
       return collect()
     case (.collecting, .timer(wait.retryTimer)):
       // Retry only when late: each request costs a whole model, and a hash may already be on its way.
-      let isPatient = configuration.agreesOnInputs && !waitPolicy.isLate(at: now)
-      if !isPatient, hasConfirmedFinalModel { return estimate(at: configuration.training.steps) }
-      return (isPatient ? [] : ask(missing) + askForNewer()) + [waitPolicy.scheduleRetry(of: wait, at: now)]
+      let defersRetry = configuration.agreesOnInputs && !waitPolicy.isLate(at: now)
+      if !defersRetry, hasConfirmedFinalModel { return estimate(at: configuration.training.steps) }
+      return (defersRetry ? [] : ask(missing) + askForNewer()) + [waitPolicy.scheduleRetry(of: wait, at: now)]
     case (.pulling(let pull), .timer(let timer)) where timer == pull.timer:
       return endPullPart()
     case (.lingering, .timer(.linger)):
@@ -313,15 +313,15 @@ extension WorkerMachine {
     guard let timers = wait.awaitOthers(than: senders, by: failureDetector, at: now) else {
       return estimate(at: models.wanted)
     }
-    // By withholding its first model, a server could make a late worker wait longer than the other servers wait for
-    // that worker. So request the models of step 1, whose arrival ends the wait.
+    // By withholding its first model, a server could keep this worker waiting until the other servers have moved on
+    // without it. So also request the models of step 1: a quorum of them ends the wait.
     let asksAhead = models.wanted == 0 && !timers.isEmpty && configuration.agreesOnInputs
     return asksAhead ? timers + chains.request(1, from: senders) : timers
   }
 
-  /// Whether the final models that have arrived confirm their median. With few servers, a quorum of them may never
-  /// come, since the nodes that could help a lagging server may have exited. The median is between honest
-  /// values, but may not be the model that gets the certificate.
+  /// Whether the final models received so far prove that their median lies between honest values (`confirmMedian`).
+  /// With n_ps <= 4 f_ps, a full quorum may never arrive, because the nodes that could help a lagging server may have
+  /// exited. This median may differ from the model that gets the certificate.
   private var hasConfirmedFinalModel: Bool {
     configuration.acceptsConfirmedMedians
       && models.inbox.vectors(of: configuration.training.steps).confirmMedian(
@@ -346,6 +346,8 @@ extension WorkerMachine {
   /// quorum.
   private func hasAnswered(_ server: NodeID, at step: Int) -> Bool { models.inbox.hasAnswer(step, from: server) }
 
+  /// Starts the gradient computation at the median of the models of `step`. After the last step, that median is the
+  /// final model, and the worker lingers.
   private mutating func estimate(at step: Int) -> [Action] {
     let vectors = models.inbox.vectors(of: step)
     let contributors = vectors.map(\.sender)
@@ -404,7 +406,8 @@ extension WorkerMachine {
       return collectFromAll(afterPulling: false)
     }
     guard newest.count - servers.count(where: awaitsIncrement) >= quorum else { return [] }
-    // One of these servers had to send its model or increment, so either it is Byzantine or the servers' models differ.
+    // A quorum has answered, but too few hashes match a known model. Either a server withheld its model or increment,
+    // or the servers' models differ. Request the unknown models.
     let requests = models.requestUnresolved { [chains, step = models.wanted] in chains.request(step, from: $0) }
     guard newest[0] > models.wanted, !wait.hasRequestedEarly else { return requests }
     // Some servers left this step before the worker requested their models, which they still keep.

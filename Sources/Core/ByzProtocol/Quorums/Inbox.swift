@@ -3,20 +3,21 @@ import ByzNumerics
 /// The vectors of one kind that arrived from peers and may still be used.
 ///
 /// The inbox keeps at most two vectors of each peer: that of the wanted step, and the newest. Keeping only the newest
-/// would evict a vector that is still needed when its sender is ahead. More vectors are useless, because a node that
-/// cannot finish its step moves to a newer one. Only a server that agrees on inputs takes every step although it lags,
-/// and so keeps all vectors below a `horizon`.
+/// would evict a vector that is still needed when its sender is ahead. More are useless, because a node that cannot
+/// finish its step skips to a newer one. The exception is a server that agrees on inputs. It works through every step
+/// even when it lags, so it keeps the vectors of all steps below `horizon`.
 ///
 /// A peer may also send only the hash of its vector. That counts once the node has a vector with this hash, and is
 /// *unresolved* until then.
 struct Inbox: ReceivedVectors {
+  /// The step that the node is collecting. It never decreases, and vectors of earlier steps are rejected.
   private(set) var wanted: Int
   var horizon = 0
   private var current: [NodeID: Vector] = [:]
   private var newest: [NodeID: (step: Int, vector: Vector)] = [:]
   /// By step: the vectors between `wanted` and `horizon`.
   private var ahead: [Int: [NodeID: Vector]] = [:]
-  /// As of vectors, a peer has one hash of the wanted step and one of a newer step.
+  /// At most two hashes per peer: one of the wanted step, and one of a newer step.
   private var unresolved: [UnresolvedHash] = []
 
   private struct UnresolvedHash {
@@ -117,12 +118,13 @@ extension Inbox {
 
   func newestHashedStep(by peer: NodeID) -> Int? { unresolved.lazy.filter { $0.peer == peer }.map(\.step).max() }
 
-  /// An equal vector of `step` that is here, or else `vector`. Equal ones then share their memory and their hash.
+  /// Returns a stored vector of `step` that equals `vector`, or else `vector`. This lets equal vectors share their
+  /// storage and cached hash.
   func shared(_ vector: Vector, of step: Int) -> Vector {
     vectors(of: step).first { $0.vector == vector }?.vector ?? vector
   }
 
-  /// The `shared` vector of more than half of those that have sent one of `step`; nil if there is none.
+  /// The vector that more than half of the senders of `step` sent, if any. It compares by identity (see `shared`).
   func majority(of step: Int) -> Vector? {
     let all = step == wanted ? Array(current.values) : vectors(of: step).map(\.vector)
     return all.first { one in 2 * all.count { $0 === one } > all.count }

@@ -20,7 +20,7 @@ struct StepInputs {
 /// 3. If that agreement fails, or the protocol has none, the inputs are the vectors in the inbox.
 /// 4. With few servers, the inputs of a gather also need `GatherWitnesses`.
 struct InputSource {
-  /// The server performs the actions in either case.
+  /// The result of `poll`. The server must perform the actions in both cases.
   enum Poll {
     case waiting([Action])
     case ready(StepInputs, [Action])
@@ -99,7 +99,7 @@ struct InputSource {
     actions += agreement?.enter(InstanceID(wait.kind, step: step), at: time) ?? []
     momentums.inbox.horizon = agreement?.window.upperBound ?? 0
     gatherModels.inbox.horizon = momentums.inbox.horizon
-    // These may have come before their instance could begin.
+    // Offer the vectors that arrived before their agreement could start.
     return actions + awaited.inbox.vectors(of: step).flatMap { offer($0.vector, of: step, by: $0.sender, at: time) }
   }
 
@@ -160,7 +160,7 @@ struct InputSource {
       present += momentums.absent(at: wait.step, after: departures)
       if wait.step == 0 { present += workersThatMissedTheStart(at: time) }
     }
-    if waitPolicy.waits.allowsForLateStarts, let share = wait.takeShare() { fixGrace(from: share, at: time) }
+    if waitPolicy.waits.allowsForLateStarts, let share = wait.takeShare() { setGraceLength(from: share, at: time) }
     if let timers = wait.awaitOthers(than: present, by: awaited.failureDetector, at: time) { return timers }
     guard let grace = grace.take() else { return nil }
     awaitStragglers(besides: present, after: grace)
@@ -169,22 +169,23 @@ struct InputSource {
 
   /// Decides how long the grace period of an asynchronous server is.
   ///
-  /// It must outlast all by which attackers can delay a prompt worker, and that worker's slower gradient.
-  private mutating func fixGrace(from share: QuorumWait.Share, at time: Duration) {
+  /// The period must cover the longest delay that attackers can impose on an honest worker, plus the extra time that a
+  /// slower worker needs for its gradient.
+  private mutating func setGraceLength(from share: QuorumWait.Share, at time: Duration) {
     var share = share
     let isStep = wait.kind == .momentum
-    // The time in which the workers were started is not that of a gradient.
+    // Do not count the workers' start-up as computation time.
     if isStep, wait.step == 0, let heardQuorumAt { share.start = max(share.start, heardQuorumAt) }
     share.start -= interruptedTime
     var length = Duration.milliseconds(share.milliseconds(at: time))
-    // Timers count whole milliseconds, so the distance is rounded.
-    if isStep, let distance = agreement?.distanceAllowance { length += distance + .microseconds(500) }
+    // Timers count whole milliseconds, so add half of one to round the round-trip time.
+    if isStep, let distance = agreement?.roundTripAllowance { length += distance + .microseconds(500) }
     let allowed = share.taken(at: time) + length
     if agreement?.hasDispute == true {
       // A server can fetch some vectors in the time that this quorum has taken.
       length += .milliseconds(waitPolicy.waits.dispute) + min(time - wait.startedAt, share.taken(at: time))
     }
-    // The wait has its fixed time already.
+    // `wait` already includes the fixed part of the grace period.
     let planned = waitPolicy.waits.grace(for: wait.kind, at: wait.step)
     wait.prolong(by: min(length.wholeMilliseconds, share.limit) - (planned.isSum ? 0 : planned.fixed))
     guard isStep, wait.step > 0 else { return }
@@ -206,11 +207,11 @@ struct InputSource {
     wait.prolong(by: (end - grace.end).wholeMilliseconds)
   }
 
-  /// The workers that have sent nothing within the grace period of the start, counted from when a quorum had.
+  /// The workers that are still silent `start_grace_ms` after the server had heard from a quorum of workers.
   ///
-  /// If a site never comes, workers first wait that long for its servers. Its workers must not cost that time again.
-  /// A worker that has asked for the model keeps the whole period for its gradient, so a server that withholds its
-  /// model cannot keep slower workers out of the first step.
+  /// If a site never starts, the other workers first wait that long for its servers. This server should not then wait
+  /// as long again for its workers. A worker that has requested the model still gets the whole grace period, so a
+  /// server that withholds its model cannot keep slower workers out of the first step.
   private mutating func workersThatMissedTheStart(at time: Duration) -> [NodeID] {
     let unheard = momentums.peers.filter { !heardWorkers.contains($0) }
     guard waitPolicy.waits.allowsForLateStarts, !unheard.isEmpty, let heardQuorumAt else { return [] }
@@ -256,7 +257,7 @@ struct InputSource {
     if heardQuorumAt == nil, !isCutOffFromWorkers { heardQuorumAt = time }
   }
 
-  /// Puts a worker's momentum or a server's gather model into its inbox. Returns why not, if so.
+  /// Puts a worker's momentum or a server's gather model into its inbox. Returns the reason if it is rejected.
   mutating func take(_ vector: Vector, of step: Int, from sender: NodeID, at time: Duration) -> Rejection? {
     guard sender.role == .worker else { return gatherModels.inbox.take(vector, step: step, from: sender) }
     let isQuorumComplete =
@@ -276,7 +277,7 @@ struct InputSource {
     return agreement?.hold(vector, of: sender, in: instance, at: time) ?? []
   }
 
-  /// Takes the own model, or another one that is here, for each server that has sent its hash. Requests the rest.
+  /// Matches the hashes that servers sent in this gather with known models, and requests the unknown models.
   mutating func resolveHashes(at time: Duration) -> [Action] {
     guard let ownModel, gatherModels.wanted == wait.step else { return [] }
     let resolved = gatherModels.inbox.resolveHashes(own: ownModel)

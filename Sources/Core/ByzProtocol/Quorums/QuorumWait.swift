@@ -7,7 +7,8 @@ struct QuorumWait {
   let step: Int
   /// The number of this wait among those for vectors of its kind.
   let round: Int
-  /// The parts of the grace period, in milliseconds.
+  /// The consecutive parts of the grace period, in milliseconds. Each has its own timer, so a running period can be
+  /// extended by appending a part.
   private var parts: [Int]
   /// The minimum grace period, as a fraction of the step's time, until it is added to `parts`.
   private var share: Share?
@@ -25,7 +26,8 @@ struct QuorumWait {
   /// How many parts of the grace period are over.
   private(set) var passed = 0
 
-  /// Whether a worker waits for all servers after it pulled in vain. It then suspects servers by its own pulls.
+  /// Whether a synchronous worker fell back to this wait after pulling single models. It then uses
+  /// `pullFailureDetector` to decide which servers to wait for.
   let followsPull: Bool
 
   /// `fraction` of the time since `start`, but at most `limit` milliseconds.
@@ -62,12 +64,12 @@ struct QuorumWait {
   var retryTimer: Timer { .retry(kind, step: step) }
 
   /// Decides the length of the grace period in the first call, when the quorum is complete.
-  private mutating func fixGrace(at time: Duration) {
+  private mutating func setGraceLength(at time: Duration) {
     guard let share = takeShare() else { return }
     prolong(by: share.milliseconds(at: time) - parts.reduce(0, +))
   }
 
-  /// Returns the share once, for a node that chooses the length itself in place of `fixGrace`.
+  /// Removes and returns `share`, for a caller that computes the length of the grace period itself.
   mutating func takeShare() -> Share? { share.take() }
 
   /// Appends a part to the grace period.
@@ -89,11 +91,12 @@ struct QuorumWait {
   /// - Parameter peers: those whose vectors have arrived, or that have left.
   /// - Returns: nil if the node may proceed. Otherwise the timer of the grace period's next part, unless that runs.
   mutating func awaitOthers(than peers: [NodeID], by failureDetector: FailureDetector, at time: Duration) -> [Action]? {
-    fixGrace(at: time)
+    setGraceLength(at: time)
     return failureDetector.expectsMore(than: peers, in: round) ? runGrace() : nil
   }
 
-  /// The timer of the grace period's next part, unless that runs; nil if the period is over.
+  /// Starts the next part of the grace period and returns its timer. Returns no action while a part is running, and nil
+  /// once the period is over.
   mutating func runGrace() -> [Action]? {
     guard passed < parts.count else { return nil }
     if isPartRunning { return [] }
@@ -152,8 +155,8 @@ struct WaitPolicy {
     stepTimes.median.map { time - began >= $0 + $0 } ?? true
   }
 
-  /// `ReplyThrottle.lateness`.
-  func latenessForRations(at time: Duration) -> Double? {
+  /// The value for `ReplyThrottle.lateness`; nil if no quotas apply.
+  func latenessForQuotas(at time: Duration) -> Double? {
     guard configuration.isQuantized, !configuration.sendsWholeModels else { return nil }
     return stepTimes.median.map { (time - began) / $0 }
   }
@@ -191,12 +194,13 @@ struct WaitPolicy {
     return .schedule(wait.retryTimer, afterMilliseconds: milliseconds)
   }
 
-  /// Faster steps begin with pauses of `retry_ms`, which is lower only if the user wants frequent requests.
+  /// If steps take at most this long, the retry interval starts at `retry_ms` instead of following the step time.
   private static let fastStepMilliseconds = 250
 
   private var areStepsFast: Bool { stepTimes.median ?? .zero <= .milliseconds(Self.fastStepMilliseconds) }
 
-  /// The time that the step has taken, between `retry_ms` and `maxRetryFactor` times that. So pauses double.
+  /// Exponential backoff: the pause equals the time that the step has taken so far, but is at least `retry_ms` and at
+  /// most `maxRetryFactor` times that.
   ///
   /// Requests that have not helped so far will hardly help now. Each step begins with short pauses again, so attackers
   /// that delay a step cannot affect later ones. A node that is behind still asks three times while others linger.

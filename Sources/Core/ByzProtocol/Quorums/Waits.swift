@@ -1,45 +1,46 @@
-/// How long the nodes of a protocol wait, in milliseconds. The numbers are those of the table of waits in
-/// `Documentation/concepts/protocol.md`. Its last two are in `StallTimeout` and `Lingering`.
+/// The timeouts of a protocol, in milliseconds. "Wait 1" to "Wait 13" refer to the table in
+/// `Documentation/concepts/protocol.md`. The table's last two waits are in `StallTimeout` and `Lingering`.
 struct Waits {
-  /// A grace period: a fixed time, or a share of the time that the step has taken until the quorum was complete,
-  /// whichever is longer. Peers that always send at the last moment therefore slow a run by a fixed share, on fast and
+  /// The length of a grace period: a fixed time, or `share` times the time that the step took to reach its quorum,
+  /// whichever is longer. Peers that always send at the last moment therefore slow a run by a fixed factor, on fast and
   /// slow links alike.
   struct Grace {
     var fixed = 0
     var share: Double?
     /// Whether a server waits for the sum of both times instead.
     var isSum = false
-    /// Whether at most the time of the worker's last gradient counts, instead of two usual steps.
+    /// Whether the time that `share` multiplies is capped at the worker's last gradient time, instead of two usual
+    /// steps.
     var isLimitedByGradient = false
   }
 
-  /// Wait 1: a worker, for the last models of the first step, in which processes start one after the other.
+  /// Wait 1: how long a worker with a quorum waits for more models in the first step, while processes are starting.
   var firstModels: Grace
-  /// Wait 2: a worker, for the last models of later steps.
+  /// Wait 2: the same in later steps.
   var models: Grace
-  /// Wait 2 of a synchronous worker, for one server's model.
+  /// Wait 2 in a synchronous run: how long a worker waits for one server's model.
   var pull = 0
-  /// Wait 3: a server, for the last momentums.
+  /// Wait 3: how long a server with a quorum waits for more momentums.
   var momentums: Grace
   /// Wait 4: the same in the first step.
   var firstMomentums: Grace
-  /// Wait 5: a server, for the last models of a gather.
+  /// Wait 5: how long a server with a quorum waits for more models in a gather.
   var gatherModels: Grace
   /// Wait 6: how much longer the grace period is after a dispute.
   var dispute = 0
   /// Wait 7: whether a server fits its grace period to nodes that have begun the step late, such as stragglers.
   var allowsForLateStarts: Bool
-  /// Wait 8: a server in a gather, for support, before it votes anyway.
+  /// Wait 8: how long a server in a gather waits for others to announce the same models before it votes anyway.
   var support = 0
-  /// Wait 9: a server with n - f votes, for the last votes.
+  /// Wait 9: how long a server with n - f votes waits for the remaining ones.
   var votes = 0
-  /// Wait 10: a server with n - f votes, for the decision.
+  /// Wait 10: how long a server with n - f votes waits for the decision.
   var decision = 0
   /// Wait 11: the longest time for which a server puts off a fetch.
   var maxFetchDelay = 0
-  /// Wait 12: a server, for the vectors that it has requested.
+  /// Wait 12: how long a server waits for decided vectors that it has requested.
   var fetch = 0
-  /// Wait 13: a server that has the decided models of a gather, for the others to report the same ones.
+  /// Wait 13: how long a server with the decided models of a gather waits for others to report the same ones.
   var witnesses = 0
 
   /// The gather of step 0 has no longer wait, since it comes after those that have given processes time to start.
@@ -86,9 +87,9 @@ extension ProtocolConfiguration {
     waits.support = waits.dispute + transfer(of: servers.count)
     waits.votes = delta
     waits.decision = waits.dispute + 2 * delta
-    // The momentums of a step.
+    // The time to transfer all momentums of a step.
     waits.maxFetchDelay = transfer(of: workers.count)
-    // f + 1 copies of the vectors of all Byzantine workers, behind the holder's models for the workers.
+    // Allows for f_ps + 1 copies of each Byzantine worker's vector, queued behind one model for every worker.
     waits.fetch = waits.decision + transfer(of: workers.byzantine * (servers.byzantine + 1) + workers.count)
     // The others began their wait for the decision at most Delta later.
     waits.witnesses = hasFewServers ? waits.decision + delta : 0

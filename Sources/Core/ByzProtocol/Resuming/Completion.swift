@@ -4,9 +4,9 @@
 /// complete. So it waits until q_ps servers have completed the run, in any generation, and repeats steps with them if
 /// necessary. It gives up when nothing has happened for 100 times as long as it lingers otherwise.
 ///
-/// That does not show that workers can get the final model: a Byzantine server can say that it is done and withhold
-/// its model, and messages can be lost. So a server also waits out a short outage of the peers that have taken part and
-/// are not done. They may as well have crashed, or lie, or their `done` was lost, so this wait has a limit in seconds.
+/// That does not ensure that workers get the final model: a Byzantine server can say that it is done and withhold its
+/// model, and messages can be lost. So a server also waits for recently active peers that are not done, in case they
+/// have a short outage. This wait is limited, because they may have crashed or be lying, or their `done` may be lost.
 struct Completion {
   /// What the machine of this generation does.
   enum Stage {
@@ -30,7 +30,8 @@ struct Completion {
   private var doneAt: [NodeID: Duration] = [:]
 
   private static let maxIdleWaits = 100
-  /// For how many times `retry_ms` an answer shows that a worker runs. A server asks it three times meanwhile.
+  /// How long a worker counts as running after its last message, in multiples of `retry_ms`. A server asks it three
+  /// times in that period.
   private static let retriesForAnswer = 6
   /// A node that has just crashed delays the end of a run by this time.
   private static let maxOutageMilliseconds = 15_000
@@ -42,7 +43,7 @@ struct Completion {
 
   private var timer: Action { .schedule(.linger, afterMilliseconds: configuration.settings.lingerMilliseconds) }
 
-  /// Follows a new machine.
+  /// Resets the stage for the machine of a new generation or process.
   mutating func begin(with state: CrossGenerationState) -> [Action] {
     stage = .training
     doneAt = [:]
@@ -99,7 +100,8 @@ struct Completion {
     return waiting > workers.byzantine && (stage == .training || knowsOfRestart)
   }
 
-  /// What a node with a result does when its timer has ended; nil if its machine shall end the node.
+  /// Handles the linger timer of a node that has completed the run. Returns nil if the wrapped machine should handle
+  /// the timer, and so finish the node.
   ///
   /// - Parameter isStalled: whether the run has made no step for long. Steps that are repeated may be slow.
   mutating func endWait(_ state: CrossGenerationState, knowsOfRestart: Bool, isStalled: Bool, at time: Duration)

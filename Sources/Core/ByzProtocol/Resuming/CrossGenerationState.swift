@@ -35,8 +35,9 @@ package struct CrossGenerationState: Sendable {
   /// Lives as long as the process, since it has a vector for each worker. During a generation the machine has the only
   /// copy, so that it can change these vectors in place.
   var ruleMemory = RuleMemory()
-  /// How long the step had taken that the new generation has interrupted. Workers continue with the gradients that they
-  /// have begun, so the quorum may come at once, and would give slower ones too short a grace period.
+  /// The time already spent on the step that the new generation interrupted. It counts towards the grace period:
+  /// workers continue their gradients, so the quorum may arrive at once, which would leave slower workers too little
+  /// time.
   var interruptedTime = Duration.zero
 
   /// The state of a new process, which has found `durable` on its disk.

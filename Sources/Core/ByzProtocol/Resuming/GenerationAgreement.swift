@@ -22,12 +22,12 @@ struct GenerationAgreement {
   }
 
   private(set) var record: GenerationRecord
-  /// The record with which this process began. Its reasons were known only to an earlier one.
+  /// The record that this process started with. Only an earlier process saw the votes that justify it.
   private let inherited: GenerationRecord
   private let role: Role
   private let quorums: Quorums
-  /// f_ps + 1.
-  private let withHonestServer: Int
+  /// f_ps + 1, the minimum number of servers that includes an honest one.
+  private let weakQuorum: Int
   /// For how long a complaint counts. Servers repeat theirs, and one that stops has withdrawn it.
   private let lifetime: Duration
   /// By position. A node that has sent nothing, like this node itself, is in generation 0 and has no complaint.
@@ -39,7 +39,7 @@ struct GenerationAgreement {
     inherited = record
     self.role = role
     quorums = configuration.quorums
-    withHonestServer = configuration.hooks.generationQuorum ?? quorums.servers.byzantine + 1
+    weakQuorum = configuration.hooks.generationQuorum ?? quorums.servers.byzantine + 1
     lifetime = StallTimeout.minimum(in: configuration)
     servers = Array(repeating: Peer(), count: quorums.servers.count)
     workers = Array(repeating: Peer(), count: role == .server ? quorums.workers.count : 0)
@@ -97,14 +97,14 @@ struct GenerationAgreement {
   mutating func update(isComplaining: Bool, at time: Duration) {
     guard role == .server else {
       return record = GenerationRecord(
-        entered: max(record.entered, Self.reached(by: withHonestServer, of: servers.map(\.record.entered))))
+        entered: max(record.entered, Self.reached(by: weakQuorum, of: servers.map(\.record.entered))))
     }
     if complaints(at: time) + (isComplaining ? 1 : 0) >= quorums.servers.count - quorums.servers.byzantine {
       record.ready = max(record.ready, record.entered + 1)
     }
     let others = servers.map(\.record.ready)
-    record.ready = max(record.ready, Self.reached(by: withHonestServer, of: others))
-    let agreed = Self.reached(by: withHonestServer + quorums.servers.byzantine, of: others + [record.ready])
+    record.ready = max(record.ready, Self.reached(by: weakQuorum, of: others))
+    let agreed = Self.reached(by: weakQuorum + quorums.servers.byzantine, of: others + [record.ready])
     record.entered = max(record.entered, agreed)
   }
 
@@ -114,15 +114,15 @@ struct GenerationAgreement {
   func checkInvariants() -> String? {
     if record.ready < record.entered { return "is in generation \(record.entered), and ready only for \(record.ready)" }
     if record.entered > inherited.entered {
-      let needed = role == .server ? withHonestServer + quorums.servers.byzantine : withHonestServer
+      let needed = role == .server ? weakQuorum + quorums.servers.byzantine : weakQuorum
       let supporters = servers.count { followed($0.record) >= record.entered } + (role == .server ? 1 : 0)
       if supporters < needed { return "has entered generation \(record.entered) with only \(supporters) servers" }
     }
-    if servers.count(where: { followed($0.record) > followed(record) }) >= withHonestServer {
+    if servers.count(where: { followed($0.record) > followed(record) }) >= weakQuorum {
       return "stays at generation \(followed(record)), although an honest server is further"
     }
     if record.ready > max(inherited.ready, record.entered + 1),
-      servers.count(where: { $0.record.ready >= record.ready }) < withHonestServer
+      servers.count(where: { $0.record.ready >= record.ready }) < weakQuorum
     {
       return "is in generation \(record.entered), and ready for \(record.ready) without an honest server"
     }

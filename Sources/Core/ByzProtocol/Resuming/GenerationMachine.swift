@@ -7,9 +7,10 @@
 /// checkpoints (`Resumption`) and its `CrossGenerationState`.
 /// Links drop the messages of other generations (`Session`).
 ///
-/// A server complains if it has completed no step for a while (`StallTimeout`), and any node has said that it was
-/// restarted in this generation. A node says so until the generation ends: it cannot know whether the run will still
-/// miss what it has lost. A run without restarts and attackers sends none of these messages.
+/// A server *complains*, that is, votes to end the generation, if it has completed no step for a while (`StallTimeout`)
+/// and some node *claims* to have restarted in this generation. A node keeps up its claim until the generation ends,
+/// because the run may yet need the state that it lost. A run without restarts and attackers sends none of these
+/// messages.
 ///
 /// `Documentation/guides/resuming.md` has the argument.
 package struct GenerationMachine: Machine {
@@ -51,8 +52,8 @@ package struct GenerationMachine: Machine {
     case complaining
   }
 
-  /// How often in a generation a peer's leaving and returning is written to the disk at once. The node waits for each
-  /// write, and a Byzantine peer could do both without end.
+  /// The maximum number of disk writes per generation that one peer can cause by leaving and returning. The node waits
+  /// for each write, and a Byzantine peer could leave and return forever.
   private static let maxWritesForPeer = 8
 
   package let id: NodeID
@@ -189,7 +190,8 @@ package struct GenerationMachine: Machine {
     writesForPeer[peer, default: 0] += 1
     guard writesForPeer[peer, default: 0] <= Self.maxWritesForPeer else { return actions }
     let promise = Action.promise(state.durable)
-    // The event may have completed the run. That promise lacks the change, and must stay behind the checkpoint.
+    // If the event completed the run, `actions` already has a `promise` that lacks this change. Replace it in place,
+    // because it must follow the write of the checkpoint.
     guard let index = actions.firstIndex(where: { if case .promise = $0 { true } else { false } }) else {
       return [promise] + actions
     }
@@ -274,7 +276,8 @@ extension GenerationMachine {
 
   private var knowsOfRestart: Bool { standing == .restarted || agreement.hasRestartedPeer }
 
-  /// Without workers, a new generation has no final model, while late nodes can still get that of this one.
+  /// Whether this server should complain. A lingering one does so only if enough workers are still running. Without
+  /// them, a new generation could not produce a final model, whereas slow nodes can still fetch the current one.
   private var wantsToLeave: Bool {
     needsGeneration && (completion.stage == .training || completion.hasWorkersForGeneration(state, at: now))
   }

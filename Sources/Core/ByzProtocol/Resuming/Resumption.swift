@@ -161,8 +161,8 @@ struct Resumption {
       && (!forwardsCheckpoints || forwardable.contains(step))
   }
 
-  /// Whether the run may still continue from a later step than 0. With 3 f_ps + 1 claims it will: 2 f_ps + 1 honest
-  /// servers serve that checkpoint.
+  /// Whether to put off resuming from step 0, because the servers may still agree on a later step. They will if
+  /// 3 f_ps + 1 of them claim its checkpoint, since 2 f_ps + 1 honest ones then serve it.
   var delaysStart: Bool {
     others.count + 1 < quorum
       || claimed.contains { $0 > 0 && claimCount(of: $0) > (hasWaited ? 3 * byzantine : byzantine) }
@@ -324,8 +324,8 @@ extension Resumption {
 // MARK: - Warnings
 
 extension Resumption {
-  /// Why this server has not resumed, once after it has tried everything.
-  var warningOfWait: ResumeWarning? {
+  /// A warning that says why this server has not resumed. It is nil except at the retry that exhausts all options.
+  var cannotResumeWarning: ResumeWarning? {
     guard retries == retriesForFetching + Self.requestsForNewest, let step = newest ?? claimed.max() else { return nil }
     return .waits(step: step, servers: servers(with: step), needed: adoptionQuorum)
   }

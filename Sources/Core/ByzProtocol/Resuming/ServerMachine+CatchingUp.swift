@@ -3,6 +3,7 @@ import ByzNumerics
 
 /// When a server catches up (`CatchUp`), and how it helps others to.
 extension ServerMachine {
+  /// Requests the other servers' *history*: the models of recent steps, from which this server can catch up.
   func requestHistory() -> [Action] {
     let first = oldestUnserved ?? step + 1
     guard !others.isEmpty, first < configuration.modelSteps else { return [] }
@@ -137,7 +138,7 @@ extension ServerMachine {
   /// then it is one of the f_ps servers that may be late.
   var mayAdopt: Bool {
     guard phase.isTraining else { return false }
-    guard configuration.isSynchronous else { return isPastAgreement }
+    guard configuration.isSynchronous else { return maySkipAgreement }
     let waited = inputs.wait.retriedAt - inputs.wait.startedAt
     return !inputs.hasQuorum && inputs.wait.requestCount > 0
       && waited >= .milliseconds(configuration.settings.deltaMilliseconds)
@@ -145,16 +146,18 @@ extension ServerMachine {
 
   var awaitsDecision: Bool { inputs.agreement?.hasFailed == false }
 
-  /// Whether the server may replace its model by the others'. That leaves its rule's memory different from theirs, so
-  /// it does not while a decision can still come, unless it would repeat steps that it had saved before a restart.
-  var isPastAgreement: Bool {
+  /// Whether the server may stop waiting for the agreement and adopt the others' models. Adopting leaves its rule's
+  /// memory different from theirs. So it waits while a decision can still arrive, unless it is repeating steps that it
+  /// had saved before a restart.
+  var maySkipAgreement: Bool {
     guard awaitsDecision, configuration.hooks.awaitsDecisions, step >= resumption.newestOnDisk else { return true }
     let reach =
       inputs.agreement?.isFetching == true ? configuration.agreementReach : configuration.settings.retainedSteps
     return isHonestWorker(past: step + reach - 1)
   }
 
-  /// Servers that have passed this step may never vote in it. They have if this one could adopt their models.
+  /// Starts the timeout for the decision if the other servers' models show that they are past this step. They may never
+  /// vote in it.
   mutating func limitAgreementIfPassed() -> [Action] {
     let hasLaterModels = catchUp.newestCompleteStep ?? step > step || confirmedFinalModels != nil
     let hasGatherModels =

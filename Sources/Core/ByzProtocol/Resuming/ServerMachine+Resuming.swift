@@ -15,7 +15,7 @@ extension ServerMachine {
   mutating func retryResuming() -> [Action] {
     guard resumption.retry(isWaiting: isResuming) else { return [] }
     if isResuming { inputs.wait.requestCount += 1 }
-    let warning = isResuming ? resumption.warningOfWait.map { [Action.warn($0)] } : nil
+    let warning = isResuming ? resumption.cannotResumeWarning.map { [Action.warn($0)] } : nil
     if warning != nil { progress.stage = .unableToResume }
     return negotiateResumption() + (warning ?? [])
       + [.schedule(.resume, afterMilliseconds: configuration.settings.retryMilliseconds)] + resumeFromAgreedStep()

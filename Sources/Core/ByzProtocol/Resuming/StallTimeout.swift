@@ -1,9 +1,10 @@
-/// T, the time without a step after which a server wants to leave its generation.
+/// The time without a completed step after which a server wants to leave its generation. In this file, T stands for
+/// this timeout, not for the gather interval.
 ///
-/// T is four usual steps, and at least 20 retries and four times what a server's vectors of a step take at 1 Gbit/s,
-/// since a restarted server does not know the usual step. It doubles with each generation until the server passes
-/// the highest step that it ever had. So attackers that claim restarts cannot keep a slow step from completing. To the
-/// four steps, T adds what attackers can add to a step and its gather where servers agree on inputs.
+/// T is the time of four usual steps, plus the delay that attackers can add to the agreements of a step and its gather.
+/// A restarted server does not know the usual step time. So T is at least 20 times `retry_ms`, and at least four times
+/// the transfer time of a server's vectors of one step at 1 Gbit/s. T doubles with each generation until the server
+/// passes its highest step so far, so attackers that claim restarts cannot keep a slow step from completing.
 ///
 /// A server that has its quorum of momentums has not stalled: it waits for slower workers, or for servers that do.
 /// With a straggler, that takes up to 2 `grace_share` further steps, so its timeout is longer by as much.
@@ -57,7 +58,7 @@ struct StallTimeout {
     highestStepAt = time
   }
 
-  /// How much of a step that ends at `time` counts at most.
+  /// The maximum duration to record for a step that ends at `time`.
   ///
   /// A step counts with all generations that it took, so that attackers cannot interrupt each slow step equally often.
   /// But if a node crashes in every step, each takes T, and T would grow without end. So the step counts for at most
@@ -72,8 +73,9 @@ struct StallTimeout {
     restart(at: time)
   }
 
-  /// The time since the last step, as far as a grace period for it fits into half of that time, and of T. A longer one
-  /// would let attackers end each new generation, too, with the help of honest servers whose T is shorter.
+  /// The time since the last step, capped so that a grace period derived from it is at most half of that time and half
+  /// of T. During a longer grace period, honest servers with a shorter T could complain, and so help attackers to end
+  /// each new generation.
   func timeSinceLastStep(at time: Duration) -> Duration {
     let stalled = time - (highestStepAt ?? .zero)
     return min(stalled, min(stalled, timeout) / 2 / max(0.25, graceShare))

@@ -17,7 +17,7 @@ struct EquivocationDetector {
     var reporters: [NodeID]?
   }
 
-  /// A node keeps statements of so many steps before and after its own.
+  /// The number of steps before and after its own for which a node keeps statements.
   static let window = 64
   /// How far ahead of its own step a node reports statements: the others may be some steps behind, and must still keep
   /// them.
@@ -58,7 +58,7 @@ struct EquivocationDetector {
 
   /// Records the statement of a vector that has arrived, unless it is early.
   mutating func record(_ signed: SignedStatement, at step: Int) -> Evidence? {
-    guard signed.statement.isProvable, proofs[signed.statement.author] == nil, isNear(signed, step),
+    guard signed.statement.canProveEquivocation, proofs[signed.statement.author] == nil, isNear(signed, step),
       !isEarly(signed, at: step)
     else { return nil }
     let previous = known(signed)
@@ -80,7 +80,7 @@ struct EquivocationDetector {
     var previous: SignedStatement?
     for signed in statements where !falseAccusers.contains(reporter) {
       defer { previous = signed }
-      guard signed.statement.isProvable, proofs[signed.statement.author] == nil else { continue }
+      guard signed.statement.canProveEquivocation, proofs[signed.statement.author] == nil else { continue }
       // Two contradictory statements in a row are a proof, however old they are.
       var other: Known?
       if let previous, Evidence(previous, signed) != nil { other = Known(signed: previous, reporters: [reporter]) }

@@ -86,7 +86,7 @@ package struct SigningMachine: Machine {
       let deferred = peers.contains(sender) ? signingGuard.note(sender, in: vote.record.entered, at: time) : []
       return process(event, at: time, after: deferred + noteContact(with: sender))
     case .restored:
-      return process(event, at: time) + reportSilence(at: time)
+      return process(event, at: time) + notifyIfCannotSign(at: time)
     case .received(.statements(let topic, let statements), let sender, _):
       return receive(topic, statements, from: sender, at: time)
     case .received(let message, let sender, let signed):
@@ -117,13 +117,14 @@ package struct SigningMachine: Machine {
   private mutating func record(_ signed: SignedStatement, at time: Duration) -> [Action] {
     signingGuard.observe(signed.statement)
     // A vector of this node that another one sends back does not show that this node has lost its records.
-    let isOthers = signed.statement.isProvable && signed.statement.author != id
+    let isOthers = signed.statement.canProveEquivocation && signed.statement.author != id
     return (isOthers ? persist(signed) : [])
       + convict([equivocationDetector.record(signed, at: step)].compactMap(\.self), at: time)
       + (equivocationDetector.isFull ? report() : [])
   }
 
-  /// A peer that connected later has missed the first introduction.
+  /// On the first message from `peer`, resends the incarnation and final signatures that it may have missed before it
+  /// connected.
   private mutating func noteContact(with peer: NodeID) -> [Action] {
     contacted.insert(peer).inserted ? introduce(to: [peer]) + resendFinal(to: peer) : []
   }
@@ -131,7 +132,7 @@ package struct SigningMachine: Machine {
   private func resendFinal(to peer: NodeID) -> [Action] { finalSignatures.send(to: [peer], in: generation) }
 
   /// Tells the machine if the node has lost its records, and may not sign all vectors of this generation.
-  private mutating func reportSilence(at time: Duration) -> [Action] {
+  private mutating func notifyIfCannotSign(at time: Duration) -> [Action] {
     signingGuard.needsNewGeneration ? process(.cannotSign, at: time) : []
   }
 
@@ -248,7 +249,7 @@ package struct SigningMachine: Machine {
       guard signingGuard.isWaiting(for: sender) else { return [] }
       // A checkpoint proves no earlier incarnation: servers sign checkpoints before any partner has replied.
       guard [id, sender].contains(first.statement.author),
-        first.statement.subject == .incarnation || first.statement.isProvable, signer.isGenuine(first)
+        first.statement.subject == .incarnation || first.statement.canProveEquivocation, signer.isGenuine(first)
       else { return [.reject(from: sender, .falseAccusation)] }
       var actions: [Action] = []
       if first.statement.author == id {
@@ -256,7 +257,8 @@ package struct SigningMachine: Machine {
       } else {
         signingGuard.noteUnable(sender)
       }
-      return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions + reportSilence(at: time)
+      return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions
+        + notifyIfCannotSign(at: time)
     case .finalModel:
       return finalSignatures.receive(statements, from: sender, in: generation)
     case .news, .proof:
@@ -302,7 +304,8 @@ extension ProtocolConfiguration {
 }
 
 extension Action {
-  /// Whether the machine has dropped the message of this event. Two reasons are only counted.
+  /// Whether the action says that the machine dropped the received message. `wrongIncrements` and `negativeWeight` are
+  /// counted as rejections, but do not drop it.
   package var isRejection: Bool {
     guard case .reject(_, let reason) = self else { return false }
     return reason != .wrongIncrements && reason != .negativeWeight

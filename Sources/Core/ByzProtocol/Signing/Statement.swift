@@ -8,7 +8,7 @@ package struct Statement: Hashable, Sendable {
     case vector(VectorKind, step: Int)
     /// The author's incarnation: a random number, which is new when the node is started without its records.
     case incarnation
-    /// A server's model after the last step, as a file with it is hashed.
+    /// A server's model after the last step, identified by `Signing.exportedHash`.
     case finalModel
   }
 
@@ -83,7 +83,7 @@ package struct Evidence: Hashable, Sendable {
   package init?(_ first: SignedStatement, _ second: SignedStatement) {
     let one = first.statement
     let other = second.statement
-    guard one.isProvable, one.author == other.author, one.subject == other.subject,
+    guard one.canProveEquivocation, one.author == other.author, one.subject == other.subject,
       one.generation == other.generation, one.hash != other.hash
     else {
       return nil
@@ -101,7 +101,7 @@ extension Statement {
 
   /// Whether a second, different statement proves equivocation. A checkpoint does not: an honest server may repeat a
   /// step after a restart, with another result.
-  var isProvable: Bool {
+  var canProveEquivocation: Bool {
     guard case .vector(let kind, _) = subject else { return false }
     return kind != .checkpoint
   }
