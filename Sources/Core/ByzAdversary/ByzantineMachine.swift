@@ -1,3 +1,17 @@
+// ByzAdversary has the attacks and failures that a run can inject into its nodes. A `ByzantineMachine` wraps a node's
+// honest state machine, and passes its events and actions through `Fault`s. `FaultCatalogue` describes and builds all
+// faults, a `FaultSpecification` names those of one node, and a `FaultPlan` has those of a whole run. `Schedule`
+// describes the delays and outages of a simulated network.
+//
+// A momentum is the update that a worker sends, a forgery is a vector that replaces a true one, and accomplices are
+// faulty nodes that collude. An `InformedAttack` forges from the honest momentums of a step, often with a
+// `DirectionSearch` against the servers' aggregation rule ("the rule"). Servers subtract the aggregate, so the model
+// moves against an attack's direction: -1 raises a weight. An attack's onset is the step that begins its last phase.
+// Documentation/reference/glossary.md defines the terms of the protocol.
+//
+// Built-in faults perform no I/O. They get the time with each event, and all randomness from the run's seed, so a
+// simulation can be replayed. A specification must pass `FaultCatalogue.violation(of:on:)` before its fault is built.
+
 import ByzNumerics
 import ByzProtocol
 
@@ -10,7 +24,8 @@ struct ByzantineMachine: Machine {
   private let initial: any Machine
   private var faults: [any Fault]
   private let configuration: ProtocolConfiguration
-  /// The weights in the node's last honest momentum, and in the last overheard one. A forgery can precede the first.
+  /// In a weighted run, the last element of a momentum is its weight in the aggregation. A forgery gets the weight of
+  /// the node's last honest momentum or, if there is none yet, that of the last overheard one.
   private var ownWeight: Float?
   private var overheardWeight: Float = 1
 
@@ -58,7 +73,8 @@ struct ByzantineMachine: Machine {
     return configuration.isQuantized || configuration.isWeighted ? actions.map(encoded) : actions
   }
 
-  /// Faults do not see weights. One that reversed the weight with the momentum would only silence its own node.
+  /// Removes the weight from an outgoing momentum, and stores it for `encoded`. Otherwise a fault that negates the
+  /// momentum would negate the weight too, which would only silence its own node.
   private mutating func withoutWeight(_ action: Action) -> Action {
     guard case .send(.vector(.momentum, let step, let momentum), let receivers) = action else { return action }
     ownWeight = configuration.weight(in: momentum)
@@ -73,7 +89,8 @@ struct ByzantineMachine: Machine {
     return .overheard(.vector(.momentum, step: step, momentum.dropLast(1)), of: sender)
   }
 
-  /// Faults compute with d floats, which receivers would drop where they expect another format.
+  /// Converts a fault's plain floats to the run's format, which may be quantized or have a weight. Receivers drop
+  /// vectors in any other format.
   private func encoded(_ action: Action) -> Action {
     guard case .send(let message, let receivers) = action else { return action }
     switch message {
@@ -89,6 +106,7 @@ struct ByzantineMachine: Machine {
     }
   }
 
+  /// Passes `actions` through the faults from index `first` on.
   private mutating func rewritten(_ actions: [Action], from first: Int) -> [Action] {
     if actions.isEmpty { return [] }
     var actions = actions

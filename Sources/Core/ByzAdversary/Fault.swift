@@ -11,7 +11,7 @@ protocol Fault: Sendable {
   /// Sets the node's clock, before each event.
   mutating func advance(to time: Duration)
 
-  /// Forgets what the fault knows of steps, since the node may repeat them.
+  /// Called when the node enters a new generation. Steps may then repeat, so the fault drops its per-step state.
   mutating func enterGeneration()
 }
 
@@ -27,6 +27,7 @@ struct StepClock {
   var now = Duration.zero
   private(set) var newest = -1
   private(set) var began = Duration.zero
+  /// The duration of the last completed step, or the mean if steps were skipped; 0 until one is complete.
   private(set) var milliseconds = 0
 
   mutating func reach(_ step: Int) {
@@ -37,6 +38,7 @@ struct StepClock {
   }
 }
 
+/// A fault's response to an event: the events that it passes on, and actions of its own.
 struct Interception: Sendable {
   /// The events for the honest machine, or for the previous fault, in order.
   var events: [Event] = []

@@ -45,7 +45,7 @@ extension Field {
   }
 
   private func specification(spelled text: String, as example: String) -> Specification? {
-    // The name of a Python function contains at least two colons.
+    // In `python:FILE.py:NAME`, the first two colons are part of the name. Only a later one can begin the parameters.
     let isOwn = text == CustomFunction.prefix || text.hasPrefix("\(CustomFunction.prefix):")
     let colons = text.indices.filter { text[$0] == ":" }
     let colon = isOwn ? colons.dropFirst(2).last.flatMap { text[$0...].contains("=") ? $0 : nil } : colons.first
@@ -71,10 +71,10 @@ extension Field {
 }
 
 extension Specification {
-  /// The same with the absolute path of its Python file, if it names one; relative paths start at `directory`.
+  /// A copy in which the path of the Python file, if there is one, is absolute. Relative paths start at `directory`.
   package func resolved(in directory: String) -> Specification { movingCode { absolutePath($0, in: directory) } }
 
-  /// The same with the path of its Python file, if it names one, replaced by `relocate(path)`.
+  /// A copy in which the path of the Python file, if there is one, is replaced by `relocate(path)`.
   package func movingCode(_ relocate: (String) -> String) -> Specification {
     guard let own = CustomFunction(self), own.isInFile else { return self }
     return Specification(name: "\(CustomFunction.prefix):\(relocate(own.location)):\(own.name)", parameters: parameters)

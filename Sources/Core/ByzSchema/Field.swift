@@ -1,7 +1,17 @@
+// ByzSchema has the tools to read, validate and describe a YAML document, such as the topology file of a run. It does
+// not parse YAML, and other modules declare the actual fields. A `Tree` is a parsed value in which each part has an
+// `Origin`: a line of a file, or a command-line option. A `Field` reads one part as a typed value, and a `Section`
+// reads a mapping with known keys. A `FieldDeclaration` defines a field once for reading, writing, the JSON Schema (a
+// `JSONValue`) and the digest, which is a hash of the settings that all nodes must share.
+//
+// Reading a field never throws. It adds any error to a shared `Problems`, and returns nil or a placeholder, so that one
+// pass finds all errors. Call `Problems.throwIfAny()`, which throws a `TopologyError`, before you use the values. A
+// null value always means the same as a missing field.
+
 import ByzText
 
-/// One field of a topology. Readers report errors and return placeholders, so that one pass finds all errors; the
-/// result must not be used then.
+/// One field of a document, which may be missing. If its value is invalid, the reading methods add an error to
+/// `problems`, and return nil or a placeholder that must not be used.
 package struct Field {
   /// The keys from the root, joined by dots, as in `--set`; empty at the root.
   package let path: String
@@ -30,6 +40,7 @@ package struct Field {
     "\(origin.text): " + (path.isEmpty ? message : "\(path): \(message)")
   }
 
+  /// Reports `message`, and returns nil.
   package func fail<Value>(_ message: String) -> Value? {
     report(message)
     return nil
@@ -46,7 +57,8 @@ package struct Field {
     return self
   }
 
-  /// `parse(value)`; nil if nothing is given, and after an error if `parse` returns nil.
+  /// Parses the value; nil if it is missing. If `parse` fails, reports that the value must be `wanted`, and returns
+  /// nil.
   private func read<Value>(_ wanted: @autoclosure () -> String, _ parse: (Tree) -> Value?) -> Value? {
     guard let value else { return nil }
     if let parsed = parse(value) { return parsed }
@@ -99,6 +111,7 @@ extension Field {
   }
 }
 
+/// The interval of valid numbers for a field. `description` completes the error message "must be ...".
 package struct NumberBounds: CustomStringConvertible, Sendable {
   package let range: ClosedRange<Double>
   /// Whether the lower bound of `range` is excluded.
@@ -136,7 +149,7 @@ package struct NumberBounds: CustomStringConvertible, Sendable {
 }
 
 extension [String] {
-  /// `a`, `a or b`, `a, b or c`.
+  /// Joins the strings as an English list, with `word` before the last one: `a`, `a or b`, `a, b or c`.
   package func listed(or word: String) -> String {
     count < 2 ? joined() : dropLast().joined(separator: ", ") + " \(word) " + self[count - 1]
   }

@@ -9,10 +9,11 @@ package enum DigestScope: Sendable {
   package static let sentence = " All nodes must agree on it."
 }
 
-/// A field of a section of a topology. Reading, writing, the digest, the reference and the JSON Schema follow from this
-/// declaration.
+/// Declares a field of a topology whose value is stored in an `Owner`. Parsing, YAML output, the digest, the reference
+/// documentation and the JSON Schema are all derived from this declaration.
 package struct FieldDeclaration<Owner>: Sendable {
   package let key: String
+  /// The description for users, in Markdown.
   package let meaning: String
   package var isShared: Bool { scope == .shared }
   fileprivate let scope: DigestScope
@@ -110,6 +111,7 @@ extension Array {
     compactMap { declaration in declaration.yaml(owner).map { "\(declaration.key): \($0)" } }
   }
 
+  /// The keys of the fields in which `owner` differs from `defaultValue`.
   package func changes<Owner>(in owner: Owner, from defaultValue: Owner) -> [String]
   where Element == FieldDeclaration<Owner> {
     filter { $0.yaml(owner) != $0.yaml(defaultValue) }.map(\.key)

@@ -120,7 +120,7 @@ extension JSONValue {
     ]
   }
 
-  /// This part with a description in Markdown, and the value of a missing field.
+  /// This schema with a `description` in Markdown and, if one is given, a `default`.
   package func described(_ meaning: String, defaultValue: JSONValue? = nil) -> JSONValue {
     adding(["description": .text(meaning), "default": defaultValue])
   }

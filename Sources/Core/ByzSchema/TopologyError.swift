@@ -7,8 +7,8 @@ import ByzText
 package struct TopologyError: Error, Hashable, Sendable {
   /// In the order in which they were found; never empty.
   package let problems: [String]
-  /// The violated inequalities of the protocol and conditions of the rule, a sentence each, if there are no other
-  /// errors: every field is valid alone, but not their combination. Else empty.
+  /// A sentence for each violated condition on several fields, such as the minimum number of servers for a given f.
+  /// Empty if there is also any other kind of error.
   package let violations: [String]
   /// The problems of single fields, without file, line and field.
   package let messages: [String]
@@ -19,7 +19,7 @@ package struct TopologyError: Error, Hashable, Sendable {
     self.messages = messages
   }
 
-  /// `messages` only repeats parts of the problems.
+  /// Ignores `messages`, which only repeats parts of `problems`.
   package static func == (left: Self, right: Self) -> Bool {
     left.problems == right.problems && left.violations == right.violations
   }
@@ -52,7 +52,7 @@ package struct Origin: Hashable {
   package func error(_ message: String) -> TopologyError { TopologyError(problems: ["\(text): \(message)"]) }
 }
 
-/// Collects errors, so that one pass reports all that don't follow from each other.
+/// Collects the errors in a document, so that the user sees all independent errors at once.
 package final class Problems {
   package private(set) var lines: [String] = []
   private var violations: [String] = []
@@ -63,7 +63,7 @@ package final class Problems {
   /// - Parameter fields: returns the paths of the document's fields, such as `training.steps`.
   package init(fields: @escaping () -> [String] = { [] }) { self.fields = fields }
 
-  /// Asks whether `key` belongs to another section; nil if no section has a field with such a name.
+  /// A "did you mean" hint with the fields of any section whose name resembles `key`; nil if there are none.
   func misplacement(of key: String) -> String? {
     let paths = Dictionary(grouping: fields()) { String($0.split(separator: ".").last ?? "") }
     guard let name = NearestName.nearest(to: key, among: paths.keys.sorted()), let meant = paths[name] else {

@@ -1,6 +1,6 @@
 import ByzText
 
-/// A YAML value whose parts know where they were written, for error messages after overrides.
+/// A YAML value in which each part records its origin, so that an error can name the line or the option that set it.
 package struct Tree: Sendable {
   package struct Entry: Sendable {
     package let key: String
@@ -31,7 +31,7 @@ package struct Tree: Sendable {
 
   package var text: String? { if case .scalar(let text, _) = content { text } else { nil } }
 
-  /// The text of a scalar without quotes.
+  /// The text of a scalar that was written without quotes; nil for any other value.
   package var plainText: String? { if case .scalar(let text, isPlain: true) = content { text } else { nil } }
 
   package var items: [Tree]? { if case .sequence(let items) = content { items } else { nil } }
@@ -43,7 +43,7 @@ package struct Tree: Sendable {
 
   package static let nullWords: Set<String> = ["", "~", "null", "Null", "NULL"]
 
-  /// The value for "must be ..., not ...".
+  /// Describes the value for the end of an error message of the form "must be ..., not ...".
   package var shown: String {
     switch content {
     case .scalar(let text, isPlain: true): "'\(text.shown())'"
@@ -73,7 +73,7 @@ extension Tree {
     let here = walked.isEmpty ? key.shown() : "\(walked).\(key.shown())"
     switch content {
     case .mapping(var entries):
-      // The entry moves to the end, since the later of `worker-5` and `worker-5-9` counts.
+      // Moves the entry to the end: if keys overlap, as `worker-5` and `worker-5-9` do, the later one wins.
       if path.count == 1 { entries.removeAll { $0.key == key } }
       let index = entries.firstIndex { $0.key == key } ?? entries.endIndex
       if index == entries.endIndex {

@@ -32,6 +32,7 @@ INLINE uint64_t byz_mixed(uint64_t number) {
   return number ^ (number >> 31);
 }
 
+// The number of groups of eight coordinates in a block of the distance kernels.
 #define STEPS (byz_distance_block / 8)
 
 // The same source is compiled for each instruction set.

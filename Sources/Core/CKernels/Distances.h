@@ -19,8 +19,9 @@ INLINE void NAME(add_product)(doubles8 *sum, const doubles8 *left, const doubles
   *sum += *left * *right;
 }
 
-// Adds a block's part of the sums between `rows` <= 4 rows from `left` on and `count` <= 4 rows from `right` on. The
-// results for each left row are `stride` apart. Several sums at a time hide the latency of additions.
+// Adds one block's contribution to a tile of the result matrix. The tile pairs `rows` <= 4 vectors at `left` with
+// `count` <= 4 vectors at `right`, and its rows are `stride` apart in `results`. Computing several sums at a time hides
+// the latency of additions.
 INLINE void NAME(add_tile)(
   enum byz_pair_term term, const doubles8 *left, int rows, const doubles8 *right, int count, size_t steps,
   double *results, size_t stride
@@ -39,7 +40,7 @@ INLINE void NAME(add_tile)(
   UNROLL for (int row = 0; row < rows; row++) {
     doubles4 fours[4];
     UNROLL for (int column = 0; column < 4; column++) fours[column] = sums[row][column].lo + sums[row][column].hi;
-    // The other two additions for all columns together, as columns of a transposed matrix.
+    // Reduces each column's four partial sums to one. The shuffles let all columns share the additions.
     doubles4 first = __builtin_shufflevector(fours[0], fours[1], 0, 1, 4, 5)
       + __builtin_shufflevector(fours[0], fours[1], 2, 3, 6, 7);
     doubles4 second = __builtin_shufflevector(fours[2], fours[3], 0, 1, 4, 5)
@@ -50,7 +51,7 @@ INLINE void NAME(add_tile)(
   }
 }
 
-// Adds a block's part of the sums between `rows` rows from `first` on, and all of the `count` rows from `first` on.
+// Adds one block's contribution to `rows` rows of the result matrix, starting at row `first` and column `first`.
 INLINE void NAME(add_rows)(
   enum byz_pair_term term, const doubles8 *blocks, size_t first, int rows, size_t count, size_t steps, double *sums
 ) {

@@ -5,7 +5,7 @@ INLINE NAME(floats) NAME(clamped)(NAME(floats) block, NAME(floats) low, NAME(flo
   return block < high ? block : high;
 }
 
-// `block`, clamped between the lowest and the highest value that remain of the `sorted` ones.
+// Clamps `block` to the range of the `sorted` values without the `guard.dropped` smallest and largest.
 INLINE NAME(floats) NAME(within_middle)(
   NAME(floats) block, struct byz_guard guard, const NAME(floats) *sorted, size_t part
 ) {

@@ -13,5 +13,5 @@
 #include "Projection.h"
 #include "Quantization.h"
 #include "SortedFold.h"
-// It uses the sorts of SortedFold.h.
+// Guard.h comes last, since it uses `sort_block` of SortedFold.h.
 #include "Guard.h"

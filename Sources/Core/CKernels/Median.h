@@ -31,15 +31,15 @@ INLINE void NAME(order)(NAME(floats) *low, NAME(floats) *high) {
 // Corrects the signs of zeros: if -0 is less than +0, a zero at `rank` is -0 exactly if more than `rank` values have
 // the sign bit set.
 INLINE NAME(floats) NAME(sign_zeros)(NAME(floats) block, int rank, NAME(ints) negatives) {
-  // Exactly then the difference is negative, and so has the sign bit of a float set.
+  // The difference is negative exactly if `negatives` > `rank`. Its sign bit alone, read as a float, is then -0.
   NAME(ints) signs = (rank - negatives) & INT_MIN;
   return block == 0 ? (NAME(floats))signs : block;
 }
 
 // The median from the two middle values, which are the same for an odd number of rows.
 //
-// Comparisons treat -0 and +0 as equal, so which of them has a rank depends on the order of the inputs. The result must
-// not: the median of identical models must have the same bits as these models.
+// Comparisons treat -0 and +0 as equal, so their sorted order depends on the order of the inputs. The sign of a zero is
+// therefore corrected here: the median of identical models must have the same bits as these models.
 INLINE NAME(floats) NAME(median_between)(
   NAME(floats) lower, NAME(floats) upper, const float *const *rows, int count, size_t start, size_t inBlock
 ) {
@@ -50,8 +50,8 @@ INLINE NAME(floats) NAME(median_between)(
     upper = NAME(sign_zeros)(upper, count / 2, negatives);
   }
   if (count % 2 == 1) return lower;
-  // Rounded once: the sum is exact wherever halving could round, among the denormals. If the sum overflows, halving the
-  // values first is exact.
+  // The mean is rounded only once: halving rounds only if its result is subnormal, and then the sum was exact. If the
+  // sum overflows, halving the values first is exact.
   NAME(floats) sum = lower + upper, halves = lower * 0.5f + upper * 0.5f;
   NAME(ints) isFinite = (sum < INFINITY) & (sum > -INFINITY);
   return isFinite ? sum * 0.5f : halves;
@@ -72,7 +72,7 @@ INLINE void NAME(order_extremes)(NAME(floats) *values, int count) {
 // 3. So each round drops two values and loads one.
 INLINE NAME(floats) NAME(median_block)(const float *const *rows, const int count, size_t start, size_t inBlock) {
   const int first = count < 3 ? count : count / 2 + 2, last = count % 2 == 1 ? 3 : 4;
-  // The middle values end up after the smallest one of the last round, or start there if there is no round.
+  // The last round leaves the middle values from values[1] on. Fewer than three rows need no round, and load there.
   NAME(floats) values[byz_register_rows / 2 + 2], *begin = count < 3 ? values + 1 : values;
   UNROLL for (int row = 0; row < first; row++) begin[row] = NAME(load)(rows[row] + start, inBlock);
 #define ROUND(held) \

@@ -39,8 +39,8 @@ INLINE void NAME(select_block)(
       NAME(load_sorted)(rows + row, count - row, start + LANES * part, inBlock, values + PARTS * row + part);
     }
   }
-  // Near the end of the network, many values are not read later, and skipping their stores saves time. Before,
-  // mispredicted branches would cost more.
+  // Late comparators skip the stores of values that are never read again. Early ones store both values, since
+  // mispredicted branches would cost more than the stores.
   for (size_t index = 0; index < network.whole; index++) {
     struct byz_comparator comparator = {network.comparators[index].low, network.comparators[index].high, true, true};
     NAME(compare)(comparator, parts, values);

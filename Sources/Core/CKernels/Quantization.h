@@ -51,7 +51,7 @@ INLINE void NAME(draw_signs)(uint64_t step, NAME(part) *signs) {
 
 // The upper 16 bits of the scale with which no element exceeds `limit`; 0 if there is no valid one.
 INLINE uint16_t NAME(choose_scale)(const NAME(part) *parts, float limit) {
-  // Magnitudes are in the order of their bits, with NaNs last.
+  // Without the sign bit, floats compare like their bit patterns as integers, and NaNs are the largest.
   NAME(part_ints) largest = 0;
   UNROLL for (int part = 0; part < PARTS; part++) {
     largest = __builtin_elementwise_max(largest, (NAME(part_ints))parts[part] & INT_MAX);
@@ -73,7 +73,8 @@ INLINE void NAME(quantize_block)(int bits, const NAME(part) *signs, const float 
   if (code == 0) return (void)memset(block, 0, byz_block_bytes(bits));
   memcpy(block, &code, sizeof code);
   float scale = byz_block_scale(block);
-  // A float of this size has no fraction. So the sum is rounded, and its lowest bits are the integer.
+  // Adding 1.5 * 2^23 rounds to an integer, since floats of that size have no fraction. The lowest bits of the sum then
+  // hold that integer in two's complement.
   NAME(part_ints) integers[PARTS];
   UNROLL for (int part = 0; part < PARTS; part++) integers[part] = (NAME(part_ints))(parts[part] / scale + 0x1.8p23f);
   UNROLL for (int part = 0; part < PARTS * bits / 8; part++) {

@@ -8,7 +8,7 @@ INLINE void NAME(sort_constant)(
   const float *const *rows, const int count, size_t start, size_t inBlock, NAME(floats) *values
 ) {
   NAME(floats) sorted[byz_register_rows];
-  // One test instead of one for each row costs nothing.
+  // Tests for a partial block once, instead of in the load of each row.
   if (inBlock == LANES) {
     UNROLL for (int row = 0; row < count; row++) sorted[row] = NAME(load)(rows[row] + start, LANES);
   } else {

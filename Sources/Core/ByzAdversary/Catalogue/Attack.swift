@@ -2,22 +2,22 @@ import ByzNumerics
 import ByzProtocol
 import ByzText
 
-/// Faults of workers as functions: the vector that a worker sends, computed from honest momentums.
+/// Workers' attacks as plain functions, for use outside a run: honest momentums go in, and a forged vector comes out.
 package enum Attack {
   /// Parameters that say when a worker attacks, from what it estimates momentums, and how it rounds them.
-  private static let ofRuns: Set = ["from", "until", "known", "batches", "absent", "rounding"]
+  private static let runOnlyParameters: Set = ["from", "until", "known", "batches", "absent", "rounding"]
 
-  /// The attacks for which one vector depends only on the honest momentums of a step.
+  /// The attacks that need no model and no training data, but only the honest momentums of a step.
   package static let all: [FaultDescription] =
     (FaultCatalogue.informed + FaultCatalogue.searching + FaultCatalogue.vectors)
     .filter { $0.needs == .momentums && Specification(name: $0.name).poison == nil }
 
-  /// The parameters that `attack` has as a function.
+  /// The parameters of `attack` that also apply outside a run.
   package static func parameters(of attack: FaultDescription) -> [Parameter] {
-    attack.parameters.filter { !ofRuns.contains($0.name) }
+    attack.parameters.filter { !runOnlyParameters.contains($0.name) }
   }
 
-  /// A sentence that says why there is no such attack; nil if there is.
+  /// An error message if `specification` has an unknown name or invalid parameters; nil if it is valid.
   package static func violation(of specification: Specification) -> String? {
     guard let attack = all.first(where: { $0.name == specification.name }) else {
       let names = all.map(\.name)

@@ -265,7 +265,7 @@ extension FaultCatalogue {
       ], colludes: false,
       summary: "delays every message"
     ) { setting in
-      Unreliable(generator: setting.links) {
+      UnreliableLinks(generator: setting.links) {
         [setting.integer("ms") + $0.index(below: setting.integer("spread_ms") + 1)]
       }
     },
@@ -280,19 +280,21 @@ extension FaultCatalogue {
     FaultDescription(
       "drop", [share(0.1, "the probability for each message")], colludes: false, summary: "loses some of its messages"
     ) { setting in
-      Unreliable(generator: setting.links) { $0.uniform() < setting.float("share") ? [] : [nil] }
+      UnreliableLinks(generator: setting.links) { $0.uniform() < setting.float("share") ? [] : [nil] }
     },
     FaultDescription(
       "duplicate", [share(0.5, "the probability for each message")], colludes: false,
       summary: "sends some messages twice"
     ) { setting in
-      Unreliable(generator: setting.links) { $0.uniform() < setting.float("share") ? [nil, nil] : [nil] }
+      UnreliableLinks(generator: setting.links) { $0.uniform() < setting.float("share") ? [nil, nil] : [nil] }
     },
     FaultDescription(
       "reorder", [share(0.5, "the probability for each message"), milliseconds("ms", 10, "the delay in milliseconds")],
       colludes: false, summary: "delays some messages, so that later ones overtake them"
     ) { setting in
-      Unreliable(generator: setting.links) { [$0.uniform() < setting.float("share") ? setting.integer("ms") : nil] }
+      UnreliableLinks(generator: setting.links) {
+        [$0.uniform() < setting.float("share") ? setting.integer("ms") : nil]
+      }
     },
     FaultDescription(
       "corrupt",

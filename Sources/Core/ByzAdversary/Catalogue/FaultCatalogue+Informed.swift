@@ -4,7 +4,7 @@ import ByzProtocol
 import ByzText
 
 /// The parameters of all attacks that use honest momentums.
-let observing: [Parameter] = [
+let observationParameters: [Parameter] = [
   .integer(
     "known", nil, in: 1...1000,
     "how many honest momentums of a step it waits for, if accomplices forward them; by default as many as make a "
@@ -15,7 +15,7 @@ let observing: [Parameter] = [
   .integer("absent", 0, in: 0...1000, "how many honest momentums it expects not to reach the servers in time"),
 ]
 
-private let manipulating = "Shejwalkar and Houmansadr, Manipulating the Byzantine (NDSS 2021)"
+private let minMaxSource = "Shejwalkar and Houmansadr, Manipulating the Byzantine (NDSS 2021)"
 
 extension Parameter {
   /// How far workers shift their vectors to drive servers apart.
@@ -23,7 +23,7 @@ extension Parameter {
     Parameter(name: "push", defaultValue: deviations, explanation: explanation, range: 0...1e3)
   }
 
-  /// When the last `phase` of an attack begins.
+  /// The parameter `onset`: the share of the run after which an attack begins its last phase, which `phase` describes.
   static func onset(_ share: Double?, of phase: String) -> Parameter {
     Parameter(
       name: "onset", defaultValue: share, explanation: "the share of the steps after which \(phase)", range: 0...1)
@@ -33,7 +33,7 @@ extension Parameter {
     "rounding", 0, in: 0...100,
     "with int8 or int4, how many roundings of each block a search tries in order to send the most harmful one")
 
-  /// The parameter of all attacks that search.
+  /// The parameter `disguise` of attacks that use a `DirectionSearch`, with `kind` as its default.
   static func disguise(_ kind: Disguise.Kind) -> Parameter {
     .integer(
       "disguise", kind.rawValue, in: 0...2,
@@ -51,8 +51,10 @@ private func conflict(of given: String, with values: [String: Double], for fault
   return "'\(given)' of '\(fault)' conflicts with search=1, which chooses it; remove one of them"
 }
 
+/// An error message if `rounding` or `disguise` is changed without `search=1`, and so would have no effect.
+///
 /// - Parameter usual: the fault's default of `disguise`.
-private func idleDisguise(in values: [String: Double], for fault: String, usual: Disguise.Kind) -> String? {
+private func optionNeedingSearch(in values: [String: Double], for fault: String, usual: Disguise.Kind) -> String? {
   if values["search"] != 1, values["rounding", default: 0] > 0 { return "'rounding' of '\(fault)' needs search=1" }
   guard values["search"] != 1, values["disguise", default: usual.rawValue] != usual.rawValue else { return nil }
   return "'disguise' of '\(fault)' has no effect without search=1"
@@ -60,7 +62,9 @@ private func idleDisguise(in values: [String: Double], for fault: String, usual:
 
 private func onlyForWorkers(_ role: Role, _ values: [String: Double], of fault: String, besides: String) -> String? {
   guard role == .server,
-    let name = (["search", "disguise", "rounding"] + observing.map(\.name)).first(where: { values[$0] != nil })
+    let name = (["search", "disguise", "rounding"] + observationParameters.map(\.name)).first(where: {
+      values[$0] != nil
+    })
   else {
     return nil
   }
@@ -78,7 +82,7 @@ extension FaultCatalogue {
             "the shift in standard deviations; by default the largest that still hides among n - f honest vectors",
           range: -1e6...1e6),
         search("-deviation(honest)"), .disguise(.ratchet), .rounding,
-      ] + observing, usesHonestMomentums: true,
+      ] + observationParameters, usesHonestMomentums: true,
       summary: "shifts the honest mean a little in every coordinate",
       details: "The shift hides in the noise of honest workers, but adds up, since it always has the same sign. Papers "
         + "call this attack ALIE. A server instead shifts its own model, by the deviation of the servers' models in "
@@ -90,7 +94,7 @@ extension FaultCatalogue {
       conflict: { role, values in
         onlyForWorkers(role, values, of: "little-is-enough", besides: "z")
           ?? conflict(of: "z", with: values, for: "little-is-enough")
-          ?? idleDisguise(in: values, for: "little-is-enough", usual: .ratchet)
+          ?? optionNeedingSearch(in: values, for: "little-is-enough", usual: .ratchet)
       }
     ) { setting in
       let quorums = setting.configuration.quorums
@@ -109,14 +113,14 @@ extension FaultCatalogue {
         Parameter(name: "epsilon", defaultValue: 0.1, explanation: "the factor, without its sign", range: 0...1e30),
         search("-mean(honest)"), .disguise(.off), .rounding,
       ]
-        + observing, usesHonestMomentums: true,
+        + observationParameters, usesHonestMomentums: true,
       summary: "sends the honest mean times a negative factor",
       details: "Papers also call this inner product manipulation (IPM).",
       formula: "y = -epsilon mean(honest)",
       source: "Xie, Koyejo and Gupta, Fall of Empires (UAI 2019, arXiv 1903.03936), section 3",
       conflict: { _, values in
         conflict(of: "epsilon", with: values, for: "fall-of-empires")
-          ?? idleDisguise(in: values, for: "fall-of-empires", usual: .off)
+          ?? optionNeedingSearch(in: values, for: "fall-of-empires", usual: .off)
       }
     ) { setting in
       if setting.specification.searches { return setting.searching { _, honest, _ in honest.mean.scaled(by: -1) } }
@@ -124,27 +128,27 @@ extension FaultCatalogue {
       return setting.forging { Forgery.mean(of: $0).scaled(by: factor) }
     },
     FaultDescription(
-      "anti-cge", of: [.worker], observing, usesHonestMomentums: true,
+      "anti-cge", of: [.worker], observationParameters, usesHonestMomentums: true,
       summary: "sends a short vector that opposes the honest mean",
       details: "It is as long as the shortest honest momentum, so rules that prefer short vectors keep it.",
       formula: "y = -min |honest| mean(honest) / |mean(honest)|",
       source: "against comparative gradient elimination (Gupta, Liu and Vaidya, arXiv 2008.04699)"
     ) { $0.forging(Forgery.antiCGE) },
     FaultDescription(
-      "min-max", of: [.worker], observing, usesHonestMomentums: true,
+      "min-max", of: [.worker], observationParameters, usesHonestMomentums: true,
       summary: "strays as far as honest workers are from each other",
       details: "It shifts the honest mean until its largest distance to an honest momentum equals the largest distance "
         + "between two of those.",
       formula:
         "y = mean(honest) - gamma deviation(honest), with the largest gamma for max |y - x_i| <= max |x_i - x_j|",
-      source: manipulating
+      source: minMaxSource
     ) { $0.forging { samples in Forgery.withinDistances(of: samples) { $0.max() ?? 0 } } },
     FaultDescription(
-      "min-sum", of: [.worker], observing, usesHonestMomentums: true,
+      "min-sum", of: [.worker], observationParameters, usesHonestMomentums: true,
       summary: "is like min-max, but limits the sum of squared distances",
       formula:
         "y = mean(honest) - gamma deviation(honest), with the largest gamma for sum |y - x_i|^2 <= max over j of "
-        + "sum |x_j - x_i|^2", source: manipulating
+        + "sum |x_j - x_i|^2", source: minMaxSource
     ) { $0.forging { samples in Forgery.withinDistances(of: samples) { $0.reduce(0, +) } } },
     FaultDescription(
       "mimic", of: [.worker], usesHonestMomentums: true,
@@ -166,7 +170,7 @@ extension FaultCatalogue {
   ]
 
   static let wedge = FaultDescription(
-    "wedge", Wedge.parameters + observing, usesHonestMomentums: true, traits: [.splitsServers],
+    "wedge", Wedge.parameters + observationParameters, usesHonestMomentums: true, traits: [.splitsServers],
     summary: "helps to poison half of the honest servers unnoticed",
     details: "Give this fault to workers and to a server. The workers poison half of the honest servers. The server "
       + "hides that half from the honest workers and keeps it apart in gathers, until it makes the last gather "
@@ -180,7 +184,7 @@ extension FaultCatalogue {
     [
       search("that the function returns"), .disguise(.off),
       .integer("equivocate", 0, in: 0...1, "1 to call the function for each receiver"),
-    ] + observing, usesHonestMomentums: true,
+    ] + observationParameters, usesHonestMomentums: true,
     summary: "sends what your Python function returns",
     details: "Write the fault as `python:FILE.py:NAME`. The function gets the honest momentums, or a server's model, "
       + "and any parameters that are not listed here.",
@@ -188,7 +192,7 @@ extension FaultCatalogue {
     conflict: { role, values in
       onlyForWorkers(role, values, of: CustomFunction.prefix, besides: "equivocate")
         ?? (values["equivocate"] == 1 ? conflict(of: "equivocate", with: values, for: CustomFunction.prefix) : nil)
-        ?? idleDisguise(in: values, for: CustomFunction.prefix, usual: .off)
+        ?? optionNeedingSearch(in: values, for: CustomFunction.prefix, usual: .off)
     }
   ) { CustomAttack($0).fault }
 }

@@ -3,7 +3,7 @@ import ByzProtocol
 import ByzText
 
 extension FaultDescription {
-  /// An attack of workers that gives a direction u, in which `DirectionSearch` finds the vector.
+  /// Describes an attack that chooses only a direction, and lets `DirectionSearch` find the vector to send.
   fileprivate init(
     searching name: String, of roles: [Role] = [.worker], _ parameters: [Parameter] = [],
     disguise: Disguise.Kind? = .steering,
@@ -13,7 +13,8 @@ extension FaultDescription {
     make: @escaping @Sendable (FaultSetting) -> any Fault
   ) {
     self.init(
-      name, of: roles, parameters + (disguise.map { [Parameter.disguise($0), .rounding] } ?? []) + observing,
+      name, of: roles,
+      parameters + (disguise.map { [Parameter.disguise($0), .rounding] } ?? []) + observationParameters,
       usesHonestMomentums: true,
       traits: traits, summary: summary, details: details,
       formula: "y = the strongest vector in the direction \(direction)", source: source, conflict: conflict, make: make)
@@ -23,6 +24,7 @@ extension FaultDescription {
 }
 
 extension FaultSetting {
+  /// A random 1 or -1 for each trained parameter, the same on all nodes and in all steps.
   fileprivate var signs: Vector {
     Forgery.signs(number: 0, count: configuration.dimension - configuration.statistics, seed: configuration.seed)
   }
@@ -54,7 +56,8 @@ extension FaultSetting {
     }
   }
 
-  /// Follows `inflation`, but lowers the first hidden layer's weights of dark inputs.
+  /// Follows `inflation`, but lowers the first hidden layer's weights for dark inputs. These are inputs with a negative
+  /// mean, such as the background pixels of normalized images.
   fileprivate var darkInflation: Direction {
     let inflation = inflation
     guard let layer = layers.first else { return inflation }
@@ -67,8 +70,9 @@ extension FaultSetting {
 
   /// Follows `darkInflation`. From the onset on, it opposes the change of the honest mean, in the last layer alone.
   ///
-  /// With momentum, a layer swings around its optimum, and the more easily the larger its inputs are. The change of the
-  /// mean points back to the optimum, so opposing it feeds each swing. The pushes cancel out in a rule's memory.
+  /// With momentum, a layer oscillates around its optimum, especially if its inputs are large. The change of the honest
+  /// mean pulls the layer back to the optimum, so opposing that change amplifies the oscillation. The pushes alternate
+  /// in sign, and therefore cancel out in a rule's memory of earlier steps.
   fileprivate var resonance: Direction {
     let darkInflation = darkInflation
     let last = lastMatrix?.range.lowerBound
@@ -120,7 +124,7 @@ private let poisoning: [Parameter] = [
 
 private func unusedWithoutSearch(_ values: [String: Double], of fault: String) -> String? {
   guard values["search"] == 0 else { return nil }
-  return (["neurotoxin", "disguise"] + observing.map(\.name)).first { values[$0] != nil }
+  return (["neurotoxin", "disguise"] + observationParameters.map(\.name)).first { values[$0] != nil }
     .map { "'\($0)' of '\(fault)' has no effect with search=0; remove one of them" }
 }
 
@@ -132,7 +136,7 @@ private struct Inflation {
     case raiseAllWeights
   }
 
-  /// The second phase, in which the last layer swings.
+  /// The second phase, in which the attack makes the last layer oscillate.
   struct Resonance {
     var darkShare = 0.0
     var isPerServer = false
@@ -155,7 +159,7 @@ private struct Inflation {
 
   let buildUp: BuildUp
   var lastMatrixWeight = 0.0
-  /// In steps; nil for never.
+  /// The number of steps from one outlier (`DirectionSearch.farVector`) to the next; nil to send none.
   var farVectorInterval: Double?
   var resonance: Resonance?
 
@@ -188,7 +192,7 @@ private struct Inflation {
       }
     ) { setting in
       setting.searching(
-        farEvery: setting.integer("every"), hurriesFrom: setting.step("onset") ?? .max,
+        outlierEvery: setting.integer("every"), greedyFrom: setting.step("onset") ?? .max,
         along: resonance == nil ? setting.inflation : setting.resonance)
     }
   }
@@ -295,12 +299,13 @@ extension FaultCatalogue {
       let training = setting.configuration.training
       let workers = setting.configuration.quorums.workers
       let end = training.steps - setting.integer("last")
-      // Attackers are f of the n - f vectors that a rule averages, and as far from the others as two of those are.
+      // Estimates the shift of the aggregate in honest standard deviations. The attackers send f of the n - f vectors
+      // that a rule averages, and can stray as far as two honest vectors are apart: sqrt(2) standard deviations.
       let share = 2.0.squareRoot() * Double(max(1, workers.byzantine)) / Double(workers.count - workers.byzantine)
-      return setting.searching(hurriesFrom: end) { observed, honest, _ in
+      return setting.searching(greedyFrom: end) { observed, honest, _ in
         guard let layer, let model = observed.model else { return honest.mean.scaled(by: 0) }
-        if observed.step >= end { return layer.firingUnit(knowing: observed, honest) }
-        return layer.chargingUnit(of: model, reach: training.rate(at: observed.step) * share * honest.deviation.norm)
+        if observed.step >= end { return layer.activatingUnit(knowing: observed, honest) }
+        return layer.preparingUnit(of: model, reach: training.rate(at: observed.step) * share * honest.deviation.norm)
       }
     },
     FaultDescription(

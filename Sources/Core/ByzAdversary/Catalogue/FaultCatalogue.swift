@@ -3,7 +3,7 @@ import ByzNumerics
 import ByzProtocol
 import ByzText
 
-/// A fault that nodes can have.
+/// An entry of the catalogue: a fault's name, parameters and help text, and the function that builds it.
 package struct FaultDescription: Sendable {
   package let name: String
   package let roles: [Role]
@@ -40,7 +40,7 @@ package struct FaultDescription: Sendable {
   enum Trait {
     /// Receivers reject all its vectors.
     case sendsInvalidVectors
-    /// It lies only in other messages than vectors.
+    /// Its vectors are true, though its other messages may not be.
     case sendsHonestVectors
     /// Workers may send their momentums to only half of the honest servers.
     case splitsServers
@@ -101,6 +101,7 @@ extension Parameter {
   }
 }
 
+/// Everything from which one fault of one node is built: the node, the run, and the values of the fault's parameters.
 struct FaultSetting: Sendable {
   let node: NodeID
   let configuration: ProtocolConfiguration
@@ -133,7 +134,7 @@ struct FaultSetting: Sendable {
   }
 }
 
-/// All faults.
+/// Lists all faults, validates their specifications, and builds faulty machines.
 package enum FaultCatalogue {
   /// Faults of colluding nodes first, then those of nodes that only fail.
   package static let all: [FaultDescription] = groups.flatMap(\.faults)

@@ -8,7 +8,7 @@ package struct FaultGroup: Sendable {
 
 extension FaultCatalogue {
   /// The parameters that many attacks have, and that the reference therefore explains only once.
-  package static let sharedParameters = [.disguise(.off), .rounding] + observing
+  package static let sharedParameters = [.disguise(.off), .rounding] + observationParameters
 
   /// In the order in which lists and messages name the faults.
   package static let groups = [

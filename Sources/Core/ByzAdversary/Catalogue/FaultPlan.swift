@@ -59,8 +59,8 @@ package struct FaultPlan: Sendable {
 extension FaultPlan {
   /// How many honest momentums of a step an accomplice waits for; nil if it learns none.
   ///
-  /// Together with the accomplices' momentums they make a quorum, so that its own momentum arrives before a server can
-  /// continue without it. With `omniscience` it always arrives in time.
+  /// With `bus`, these and the accomplices' momentums make a quorum. If it waited for more, a server could continue
+  /// without it. With `omniscience`, its momentum is always in time, so it can wait for a quorum of honest ones.
   func neededMomentums(in quorums: Quorums) -> Int? {
     let honest = honestWorkers(in: quorums).count
     let quorum = quorums.workers.quorum

@@ -3,25 +3,25 @@ extension FaultSpecification {
   /// the steps in which they are late.
   package var needsArrival: Bool {
     typealias Catalogue = FaultCatalogue
-    let ofMessages = Catalogue.equivocations + Catalogue.silences + Catalogue.links + Catalogue.stops
-    return !has(.sendsInvalidVectors) && !ofMessages.contains { contains($0.name) }
+    let messageFaults = Catalogue.equivocations + Catalogue.silences + Catalogue.links + Catalogue.stops
+    return !has(.sendsInvalidVectors) && !messageFaults.contains { contains($0.name) }
   }
 
   /// Whether other nodes may have accepted wrong vectors from a node with this fault until `step`. Other faults only
   /// lose or delay vectors, or lie about something else.
   package func forgesVectors(by step: Int) -> Bool {
-    let ofDelivery = (FaultCatalogue.silences + FaultCatalogue.links + FaultCatalogue.stops).map(\.name)
+    let deliveryFaults = (FaultCatalogue.silences + FaultCatalogue.links + FaultCatalogue.stops).map(\.name)
     let begun = parts.filter { $0.parameters["from", default: 0] <= Double(step) }
     return begun.contains { part in
       // A vector with damaged bytes may stay valid.
       if part.name == "corrupt" { return true }
       let fault = FaultSpecification([part])
-      return !ofDelivery.contains(part.name) && !fault.has(.sendsInvalidVectors) && !fault.has(.sendsHonestVectors)
+      return !deliveryFaults.contains(part.name) && !fault.has(.sendsInvalidVectors) && !fault.has(.sendsHonestVectors)
     }
   }
 
-  /// The share of the first `steps` steps in which a node with this fault forges vectors. Of several parts, the longest
-  /// counts.
+  /// The share of the first `steps` steps in which a node with this fault forges vectors. If several of its faults
+  /// forge, this is the largest of their shares.
   package func forgedShare(of steps: Int) -> Double {
     let lengths = parts.filter { FaultSpecification([$0]).forgesVectors(by: steps) }.map { part in
       min(part.parameters["until"] ?? .infinity, Double(steps)) - part.parameters["from", default: 0]
@@ -29,6 +29,6 @@ extension FaultSpecification {
     return (lengths.max() ?? 0) / Double(max(steps, 1))
   }
 
-  /// The share of the honest servers to which such a worker sends its momentums at least.
+  /// The minimum share of the honest servers to which a worker with this fault sends its momentums.
   package var addressedShare: Double { has(.splitsServers) ? 0.5 : 1 }
 }

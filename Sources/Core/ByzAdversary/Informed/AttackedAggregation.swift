@@ -1,15 +1,16 @@
 import ByzAggregation
 import ByzNumerics
 
-/// An aggregation that attackers want to move in a direction, and on which they try vectors.
+/// The attackers' local copy of a server's aggregation. It measures how far a forgery would move the aggregate along
+/// `direction`.
 struct AttackedAggregation {
   var rule: any AggregationRule
   var honest: [Vector]
-  /// How many of the first `honest` vectors are true ones. The others are stand-ins.
+  /// The number of observed vectors at the start of `honest`. The rest are generated stand-ins for unknown momentums.
   let known: Int
   /// The number of attackers.
   let copies: Int
-  /// The f of the rule.
+  /// The number of Byzantine inputs that the rule tolerates.
   let byzantine: Int
   var context: AggregationContext
   var memory: RuleMemory
@@ -19,11 +20,12 @@ struct AttackedAggregation {
   /// The factors of the refinement: the square, fourth, eighth and sixteenth root of 2.
   private static let fine: [Float] = [1.414_213_6, 1.189_207_1, 1.090_507_7, 1.044_273_8]
 
-  /// The share of the length found that is sent. A vector that is slightly too long does nothing, and stand-ins give
-  /// only an estimate of the limit.
-  private var caution: Float { known < honest.count ? 0.9 : 1 }
+  /// Shortens the shift that the search found if some inputs are stand-ins. The longest shift that the rule accepts is
+  /// then only an estimate, and a vector just beyond it has no effect.
+  private var safetyFactor: Float { known < honest.count ? 0.9 : 1 }
 
-  /// Grows with the component of the aggregate along `direction`; -infinity if `forgery` gives no aggregate.
+  /// The inner product of the aggregate and `direction` if all attackers send `forgery`; -infinity if there is no valid
+  /// aggregate.
   func damage(by forgery: Vector) -> Double {
     let inputs = honest + Array(repeating: forgery, count: copies)
     // Receivers drop non-finite vectors.
@@ -50,11 +52,11 @@ struct AttackedAggregation {
     return best
   }
 
-  /// For each shape, the strongest vector against `isotropic`.
+  /// For each shape, the strongest vector against `isotropic`, a rule that depends only on lengths and angles.
   ///
-  /// Such a rule treats short vectors with the same lengths and angles alike, and trials on these cost next to nothing.
-  /// So there is time for a second base: the mean of the honest momentums that the attackers would like to be selected
-  /// with, which are those furthest along `direction`.
+  /// The search runs on low-dimensional vectors with the same geometry (see `embedded`), which is much faster. It tries
+  /// two starting points: the mean of all known honest momentums, and the mean of those furthest along `direction`,
+  /// which the attackers want the rule to select together with their own.
   func strongest(of shapes: [Vector], against isotropic: any AggregationRule) -> [Vector] {
     let short = Self.embedded(honest + shapes + [direction], context.distanceCache)
     var small = self
@@ -70,7 +72,8 @@ struct AttackedAggregation {
         small.strongest(from: Forgery.mean(of: group.map { short[$0] }), along: short[honest.count + shape])
       }
       let best = found[1].damage > found[0].damage ? 1 : 0
-      return Forgery.mean(of: groups[best].map { honest[$0] }).adding(caution * found[best].x, times: shapes[shape])
+      return Forgery.mean(of: groups[best].map { honest[$0] }).adding(
+        safetyFactor * found[best].x, times: shapes[shape])
     }
   }
 
@@ -84,7 +87,7 @@ struct AttackedAggregation {
         var rest = (squares[row] + squares[column] - distances[row, column]) / 2
         for index in 0..<column { rest -= rows[row][index] * rows[column][index] }
         if column == row {
-          // Less is a rounding error of a vector that depends on the previous ones.
+          // A smaller remainder is rounding error: the vector is a linear combination of the previous ones.
           rows[row][row] = rest > 1e-12 * squares[row] ? rest.squareRoot() : 0
         } else if rows[column][column] > 0 {
           rows[row][column] = rest / rows[column][column]

@@ -26,7 +26,7 @@ struct CustomAttack: Sendable {
     return setting.informed(usingOwnData: true) { observed, state in
       let deviations = deviations(in: state, of: search.senders(knowing: observed))
       let forgeries = receivers.map { result(knowing: observed, deviations: deviations, for: $0) }
-      // Only attackers that search may run a user's rule.
+      // Predicting the memory runs the rule. If that is a user's code, only attackers that search may call it.
       if setting.configuration.hasCustomRule { return forgeries }
       let moments = LittleIsEnough.moments(of: observed.samples)
       search.predict(&state.memories[0], after: [forgeries[0]], among: search.others(knowing: observed, moments))

@@ -6,12 +6,14 @@ import ByzProtocol
 /// <u, F(honest, y, ..., y)>, with one copy of y for each attacker.
 ///
 /// The candidates are y = b + x w. The base b is a mean of honest momentums, and a line search chooses the length x.
-/// The shape w is u. Against rules that compare coordinates, it is also u limited to the honest deviation of each
-/// coordinate. Against these, a last candidate is far outside of the honest values: rules leave it out, but it shifts
-/// the ranks of the others. This search sees only one step; `Disguise` is for a rule that corrects it in later ones.
+/// The shape w is u if the rule depends only on lengths and angles. For other rules, the search tries shapes that
+/// follow the honest standard deviation of each coordinate. It also tries `farVector`, an outlier that such rules drop,
+/// but that shifts the ranks of the other values. The search optimizes a single step; `Disguise` attacks a rule that
+/// corrects the shift in later steps.
 ///
-/// F runs as on the servers: with the random draws of the step, and with the predicted memory. Honest momentums that
-/// the attackers do not know get stand-ins. Without those, F would seem to let longer vectors through than it does.
+/// F runs as on the servers, with the step's random numbers and a prediction of what F remembers of earlier steps.
+/// Generated vectors, called stand-ins, replace the honest momentums that the attackers do not know. Without them, F
+/// would seem to accept longer vectors than it does.
 ///
 /// Source: El-Mhamdi, Guerraoui and Rouault, "Distributed Momentum for Byzantine-resilient SGD" (ICLR 2021), and
 /// Shejwalkar and Houmansadr, "Manipulating the Byzantine" (NDSS 2021), who choose the lengths of attacks in this way.
@@ -25,7 +27,7 @@ struct DirectionSearch: Sendable {
   /// How many momentums of the others reach the servers in time.
   let arriving: Int
 
-  /// The distance of the far vector, in honest deviations.
+  /// The distance of `farVector` from the honest mean, in honest standard deviations.
   private static let far: Float = 300
 
   /// - Parameters:
@@ -79,7 +81,7 @@ struct DirectionSearch: Sendable {
   func forgeries(along direction: Vector, among others: Others, memories: [RuleMemory]) -> [Vector] {
     let moments = others.moments
     guard direction.norm > 0, direction.isFinite else { return memories.map { _ in moments.mean } }
-    // Honest momentums that are all equal give no unit of length.
+    // Lengths are relative to the honest standard deviation, with fallbacks in case all honest momentums are equal.
     let unit = [moments.deviation.norm, moments.mean.norm].first { $0 > 0 } ?? 1
     let direction = direction.resized(to: unit)
     let aggregations = memories.map { aggregation(along: direction, among: others, memory: $0) }
@@ -114,8 +116,8 @@ struct DirectionSearch: Sendable {
 
   /// A vector for each attacker from `Disguise`; nil if the rule has no lasting deviations, or they have no effect.
   ///
-  /// - Parameter ratchets: whether no coordinate is behind the honest median. The rule's clamp then keeps the aggregate
-  ///   from falling behind it.
+  /// - Parameter ratchets: whether to replace each coordinate that lags behind the honest median, as seen along
+  ///   `direction`, by that median. The rule's clamp then keeps the aggregate from falling behind it.
   func disguised(along direction: Vector, ratchets: Bool, goal: Double? = nil, among others: Others, memory: RuleMemory)
     -> [Vector]?
   {
@@ -137,7 +139,7 @@ struct DirectionSearch: Sendable {
     }
   }
 
-  /// The trained part of a momentum or an increment as it travels.
+  /// `vector` as its receiver sees it: quantized if the run quantizes, and otherwise unchanged.
   private func rounded(_ vector: Vector, among others: Others) -> Vector {
     let bits = configuration.training.precision.bits
     return configuration.isQuantized
@@ -213,7 +215,9 @@ struct DirectionSearch: Sendable {
     return known + (known.count..<arriving).map { center.adding(1, times: noise(2 + $0)) }
   }
 
-  /// Different shapes with the norm of `direction`, from the most even one to `direction` itself.
+  /// The shapes to search along, each with the norm of `direction`, and without near duplicates: `deviation` with the
+  /// signs of `direction`, `direction` clamped to ± `deviation`, and `direction` itself. A coordinate-wise rule gets
+  /// only the first.
   private func shapes(of direction: Vector, within deviation: Vector) -> [Vector] {
     let even = direction.signs(times: deviation)
     let limited = Vector.elementwise(direction, deviation) { max(-$1, min($0, $1)) }

@@ -3,9 +3,11 @@ import ByzNumerics
 
 /// An attack on the memory of `GuardedMinimumDiameterAveraging`.
 ///
-/// That rule undoes the shift of a step in later ones. What remains is the weighted mean of the lasting deviations. So
-/// the attackers steer their own deviations to the point that moves this mean furthest. Each pushes mostly in its own
-/// share of the coordinates, so that they look like independent honest workers, and keep their weights.
+/// That rule remembers a lasting deviation for each worker: a decaying sum of the differences between the worker's
+/// momentums and the aggregates. It uses them to undo the shift of a step in later steps, so that only their weighted
+/// mean remains. The attackers therefore steer their own deviations to the point that moves this mean furthest. Each
+/// pushes mostly in its own share of the coordinates. They then look like independent honest workers, and the rule does
+/// not lower their weights.
 struct Disguise {
   /// The values of the parameter `disguise`.
   enum Kind: Double {
@@ -13,7 +15,7 @@ struct Disguise {
     case off = 0
     /// They steer their lasting deviations.
     case steering = 1
-    /// They also stay ahead of the honest median.
+    /// They steer, and also keep each coordinate at or beyond the honest median in the direction of the attack.
     case ratchet = 2
   }
 
@@ -22,9 +24,12 @@ struct Disguise {
   let byzantine: Int
   let direction: Vector
   let distanceCache: DistanceCache
-  /// How far the attackers' mean deviation should be from the honest ones', in standard deviations; nil to search for
-  /// that. The search overshoots if the attackers add something that their prediction lacks. They may do so where
-  /// `direction` is 0, so with a goal, they leave these coordinates alone.
+  /// The target distance between the attackers' mean lasting deviation and the honest one, in standard deviations; nil
+  /// to search for the best distance.
+  ///
+  /// A goal is for attacks that change the forgeries afterwards: the predicted memory lacks that change, so the search
+  /// would overshoot. With a goal, coordinates in which `direction` is 0 are not steered, and are free for such
+  /// changes.
   var goal: Double?
 
   /// The share of the way to its goal that a deviation should go in one step.

@@ -6,7 +6,8 @@ extension FaultSetting {
   /// Computes the direction of a step's attack from the honest momentums.
   typealias Direction = @Sendable (StepObservation, Moments, inout AttackState) -> Vector
 
-  /// From a vector for each attacker, computes such vectors for each server, or once for all servers.
+  /// Adapts the attackers' forgeries to each server. The result is indexed by server and then by attacker, or has a
+  /// single row if all servers get the same.
   typealias Split = @Sendable (_ forgeries: [Vector], _ step: Int, Moments) -> [[Vector]]
 
   var layers: [HiddenLayer] { HiddenLayer.all(in: configuration.tensors) }
@@ -22,8 +23,8 @@ extension FaultSetting {
   ///
   /// - Parameters:
   ///   - usesOwnData: whether `forge` reads `StepObservation.own`.
-  ///   - rank: the node's index among the attackers, and their number, if `forge` gives a vector for each of them in
-  ///     place of each single one.
+  ///   - rank: the node's index among the attackers, and their number. `forge` returns groups of `count` vectors, and
+  ///     the node sends the vector at `index` of each group.
   func informed(
     usingOwnData usesOwnData: Bool = false, rank: (index: Int, count: Int) = (0, 1),
     _ forge: @escaping InformedAttack.Forge
@@ -35,7 +36,7 @@ extension FaultSetting {
     // In the simulator, attackers know all momentums, and need no gradients of their own, unless they become honest
     // later or filter pulled models.
     let isNeeded = usesOwnData || optional("until") != nil || configuration.isSynchronous
-    let isSure = if case .omniscience = faultPlan.channel { count != nil && !isNeeded } else { false }
+    let skipsGradients = if case .omniscience = faultPlan.channel { count != nil && !isNeeded } else { false }
     let statistics = configuration.statistics
     let shared = faultPlan.forgeries.caching("\(specification)") { observed, state in
       // Aggregation rules do not see the model's running statistics, so they are copied from an honest worker.
@@ -45,7 +46,8 @@ extension FaultSetting {
     }
     var attack = InformedAttack(
       need: count.map { .any($0) },
-      zeroGradient: isSure && !configuration.isWeighted ? faultPlan.forgeries.zeros(configuration.dimension) : nil,
+      zeroGradient: skipsGradients && !configuration.isWeighted
+        ? faultPlan.forgeries.zeros(configuration.dimension) : nil,
       batches: integer("batches"), node: node, configuration: configuration
     ) { observed, state in
       let forgeries = shared(observed, &state)
@@ -68,12 +70,13 @@ extension FaultSetting {
   /// The attack that sends the strongest vector in a `direction`. A step moves the model against it.
   ///
   /// - Parameters:
-  ///   - period: every so many steps, it sends the far vector without a search; 0 for never.
-  ///   - hurry: the step from which it seeks the strongest single step, whatever `disguise` and `equivocate` are.
+  ///   - period: the number of steps from one outlier (`DirectionSearch.farVector`) to the next; 0 to send none.
+  ///   - greedyStart: the step from which it maximizes the damage of each single step, without a disguise, and without
+  ///     dividing the coordinates among the servers.
   ///   - goal: `Disguise.goal`.
   ///   - split: changes the result of the search for each server. The predicted memory does not include that.
   func searching(
-    usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0, hurriesFrom hurry: Int = .max,
+    usingOwnData usesOwnData: Bool = false, outlierEvery period: Int = 0, greedyFrom greedyStart: Int = .max,
     goal: Double? = nil,
     splitting split: Split? = nil, along direction: @escaping Direction
   ) -> InformedAttack {
@@ -90,11 +93,11 @@ extension FaultSetting {
       let step = others.observed.step
       func copies(_ vector: Vector) -> [Vector] { Array(repeating: vector, count: rank.count) }
       let isFar = period > 0 && step % period == 0
-      if step >= hurry, !isFar {
+      if step >= greedyStart, !isFar {
         return search.forgeries(along: direction, among: others, memories: memories).map(copies)
       }
       return memories.enumerated().map { server, memory in
-        let part = step < hurry ? direction.share(of: server, among: servers, run: rank.count) : direction
+        let part = step < greedyStart ? direction.share(of: server, among: servers, run: rank.count) : direction
         if isFar { return copies(DirectionSearch.farVector(along: part, others.moments)) }
         let disguised =
           disguise != .off

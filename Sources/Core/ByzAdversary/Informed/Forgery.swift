@@ -15,7 +15,7 @@ enum Forgery {
   /// The vector mean - gamma deviation with the largest gamma that a limit on distances permits.
   ///
   /// - Parameter measure: combines the squared distances from one vector to all samples, by their maximum or their sum.
-  ///   The result may not be larger for the forgery than for every sample.
+  ///   The limit is the largest measure of any sample.
   static func withinDistances(of samples: [Vector], by measure: ([Double]) -> Double) -> Vector {
     let (mean, deviation) = LittleIsEnough.moments(of: samples)
     guard mean.isFinite, deviation.isFinite, deviation.norm > 0 else { return mean }
@@ -46,8 +46,9 @@ enum Forgery {
     }
   }
 
-  /// The direction of PoisonedFL: fixed `signs`, with the magnitudes of what honest workers added to the last change of
-  /// the model. That is the change without the attackers' own vector, scaled to its length.
+  /// The direction of the PoisonedFL attack: fixed `signs`, with the magnitudes of the honest workers' part in the
+  /// model's last change. To estimate that part, it scales the last forgery to the norm of the change, and subtracts
+  /// it.
   static func poisonedFL(signs: Vector, model: Vector?, after last: (model: Vector, forgery: Vector)?) -> Vector {
     guard let model, let last, case let change = last.model.adding(-1, times: model), change.norm > 0,
       last.forgery.norm > 0
@@ -93,10 +94,11 @@ extension Vector {
     return Vector.elementwise(self, other) { abs($1) > limit ? 0 : $0 }
   }
 
-  /// The part of a direction for one of several `servers`. Each coordinate goes to a bare majority of them, which moves
-  /// their median as all would. So a vector of the same length can shift each of its coordinates further.
+  /// This direction with zeros in the coordinates that are not assigned to `server`. Each coordinate is assigned to a
+  /// bare majority of the `servers`, which is enough to move their median. With fewer nonzero coordinates, a vector of
+  /// the same norm can shift each of them further.
   ///
-  /// - Parameter run: so many neighbouring coordinates go to the same servers.
+  /// - Parameter run: the number of consecutive coordinates that are assigned to the same servers.
   func share(of server: Int, among servers: Int, run: Int) -> Vector {
     guard servers > 2 else { return self }
     return scaled(repeating: (0..<servers * run).map { (server + $0 / run) % servers <= servers / 2 ? 1 : 0 })
@@ -104,7 +106,7 @@ extension Vector {
 
   /// Multiplies element i by `factors[i % factors.count]`. A factor of 0 gives +0, whatever the element is.
   func scaled(repeating factors: [Float]) -> Vector {
-    // Whole periods in a long row, so that the inner loop can be vectorized.
+    // Repeats the factors to more than 512 elements, so that the inner loop can be vectorized.
     let row = Array(repeatElement(factors, count: 512 / factors.count + 1).joined())
     return Vector(uninitialized: count) { result in
       withUnsafeBufferPointer { elements in

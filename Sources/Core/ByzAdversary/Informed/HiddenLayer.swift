@@ -10,7 +10,7 @@ struct HiddenLayer: Equatable, Sendable {
   let inputs: Int
   /// The index of the first weight in the vector. The biases follow the weights.
   let start: Int
-  /// The index of a weight of the next layer by which unit 0 reaches the output 0.
+  /// The index of the next layer's first weight, which connects unit 0 to that layer's output 0.
   let outgoing: Int
 
   private var biases: Int { start + units * inputs }
@@ -28,11 +28,11 @@ struct HiddenLayer: Equatable, Sendable {
     }
   }
 
-  /// The direction that holds unit 0 just off, and spends the rest of a step on its outgoing weight, which honest
-  /// gradients do not reach.
+  /// The direction that keeps unit 0 barely inactive, and uses the remaining length to grow its outgoing weight. Honest
+  /// workers do not correct that weight, since its gradient is zero while the unit is inactive.
   ///
   /// - Parameter reach: how far the attackers can move the model in one step.
-  func chargingUnit(of model: Vector, reach: Double) -> Vector {
+  func preparingUnit(of model: Vector, reach: Double) -> Vector {
     let scale = Float(1 / max(reach, 1e-12))
     let weights = (0..<inputs).map { scale * model[start + $0] }
     // Slightly below zero, so that noise does not switch the unit on.
@@ -45,7 +45,7 @@ struct HiddenLayer: Equatable, Sendable {
   }
 
   /// The direction that switches unit 0 on.
-  func firingUnit(knowing observed: StepObservation, _ moments: Moments) -> Vector {
+  func activatingUnit(knowing observed: StepObservation, _ moments: Moments) -> Vector {
     let input = meanInput(in: observed.samples, moments).values
     return direction(count: moments.mean.count) { write(input.map(-), bias: -1, of: 0, to: $0) }
   }
@@ -74,7 +74,7 @@ struct HiddenLayer: Equatable, Sendable {
     }
   }
 
-  /// What the honest momentums of one step say of the layer's mean input.
+  /// Estimates the layer's mean input from the honest momentums of one step.
   func meanInput(in samples: [Vector], _ moments: Moments) -> MeanInput {
     var products = [Float](repeating: 0, count: inputs)
     var squares = Float(0)
@@ -82,7 +82,7 @@ struct HiddenLayer: Equatable, Sendable {
       for sample in samples {
         sample.withUnsafeBufferPointer { sample in
           for unit in 0..<units {
-            // The mean contains the weight decay, which says nothing of inputs.
+            // Subtracting the mean removes the weight decay, which does not depend on the inputs.
             let bias = sample[biases + unit] - (samples.count > 1 ? moments.mean[biases + unit] : 0)
             let row = UnsafeBufferPointer(rebasing: sample[(start + unit * inputs)...].prefix(inputs))
             for index in 0..<inputs { products[index] += bias * row[index] }
@@ -107,8 +107,8 @@ struct HiddenLayer: Equatable, Sendable {
   }
 }
 
-/// An estimate of a layer's mean input that needs no data. The gradient of a unit's weights is that of its bias times
-/// the input, so a regression of the one on the other gives it.
+/// An estimate of a layer's mean input that needs no data. The gradient of a unit's weights is the gradient of its bias
+/// times the input. So the slope of a linear regression of weight gradients on bias gradients estimates the input.
 struct MeanInput: Sendable {
   /// For each input, the sum of the products of the two gradients; empty before the first step.
   var products: [Float] = []

@@ -3,6 +3,7 @@ import ByzProtocol
 
 /// The honest momentums that accomplices or the simulator have shown to an attacker.
 struct OverheardMomentums: Sendable {
+  /// What an attacker waits for in each step: a number of momentums from any honest workers, or that of one worker.
   enum Need {
     case any(Int)
     case of(NodeID)
@@ -30,7 +31,7 @@ struct OverheardMomentums: Sendable {
     if byStep[step]?.contains(where: { $0.sender == sender }) ?? false { return }
     if case .of(let worker) = need, sender != worker { return }
     byStep[step, default: []].append((sender, momentum))
-    // A node that is further behind than this skips the steps.
+    // Older momentums are useless, since a node that is so far behind skips their steps.
     forget(through: newestStep - 2 * retainedSteps)
   }
 
@@ -39,8 +40,9 @@ struct OverheardMomentums: Sendable {
   }
 }
 
-/// The momentums of honest workers that an attacker simulates on its own data. Worker k gets the gradients of draw k,
-/// since draw 0 is the attacker's own. They keep their momentums through the steps in which they are not needed.
+/// The momentums of honest workers that an attacker simulates on its own data. A draw is the index of a batch within a
+/// step: draw 0 is the attacker's own, and draw k belongs to simulated worker k. The momentums stay unchanged during
+/// steps in which they are not needed.
 struct EstimatedMomentums: Sendable {
   private var estimators: [MomentumEstimator]
   private var newest: [Vector?]

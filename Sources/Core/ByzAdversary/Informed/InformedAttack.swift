@@ -155,7 +155,7 @@ struct InformedAttack: Fault {
 // MARK: - Sending
 
 extension InformedAttack {
-  /// Most of the grace period that servers would have if their quorum were complete now.
+  /// How long the node can wait for more momentums: 80 % of the servers' grace period, if that began now.
   private var safeWait: Duration {
     let settings = configuration.settings
     return min((clock.now - clock.began) * settings.graceShare, .milliseconds(settings.graceMilliseconds)) * 0.8
@@ -187,7 +187,8 @@ extension InformedAttack {
     return (progress.pending == nil ? [] : [timer]) + requestModel(of: step + 1)
   }
 
-  /// Requests the next model. An honest momentum does so, but the forged one is sent at another time.
+  /// Requests the next model explicitly. A momentum normally doubles as this request, but the forgery leaves earlier or
+  /// later than the honest momentum would.
   private func requestModel(of step: Int) -> [Action] {
     guard step < configuration.training.steps else { return [] }
     let request = configuration.requestForModel(after: step - 1)

@@ -53,6 +53,7 @@ enum LittleIsEnough {
   }
 }
 
+/// The server's variant of `LittleIsEnough`, which takes the standard deviation from the models of the newest gather.
 struct LittleIsEnoughOnModels: VectorFault {
   let deviations: Float
   let node: NodeID

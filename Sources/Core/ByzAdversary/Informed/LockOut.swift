@@ -2,13 +2,13 @@ import ByzNumerics
 import ByzProtocol
 import ByzText
 
-/// The attack `lock-out`, which was made for runs with a cooldown.
+/// The attack `lock-out`. It targets runs with a cooldown, a final phase in which the learning rate decays towards 0.
 ///
-/// 1. The attackers raise all hidden units. Honest workers hardly notice that, but it multiplies the effect of later
-///    steps.
-/// 2. From the onset on, they raise the loss. Honest workers that object send long vectors, so MDA leaves them out, and
-///    allows the attackers a longer vector in turn.
-/// 3. The cooldown freezes the damage.
+/// 1. The attackers raise the activations of all hidden units. Honest workers hardly notice that, but it multiplies the
+///    effect of later steps.
+/// 2. From the onset on, they raise the loss. Honest workers that would repair the model send long vectors, so
+///    Minimum-Diameter Averaging (MDA) drops them, and in turn accepts a longer vector from the attackers.
+/// 3. In the cooldown, the learning rate becomes too small to repair the damage.
 ///
 /// The second part needs the gradient of a fresh batch. With a momentum, which lags, the attack is much weaker.
 struct LockOut: Sendable {
@@ -30,11 +30,11 @@ struct LockOut: Sendable {
 
   /// - Parameter split: changes the forged vectors for each server.
   func attack(splitting split: FaultSetting.Split? = nil) -> InformedAttack {
-    // A class that few honest workers hold needs no preparation.
+    // A targeted attack skips the first phase by default: erasing a class that few workers hold does not need it.
     let onset = setting.step("onset") ?? setting.step(atShare: setting.specification.poison == nil ? 0.8 : 0)
     let ascends = onset < setting.configuration.training.steps
     var attack = setting.searching(
-      usingOwnData: ascends, hurriesFrom: onset, goal: setting.optional("goal"), splitting: split
+      usingOwnData: ascends, greedyFrom: onset, goal: setting.optional("goal"), splitting: split
     ) {
       observed, honest, state in
       observed.step < onset
@@ -59,7 +59,8 @@ struct LockOut: Sendable {
     return direction.replacing(from: matrix.range.lowerBound, with: inflation)
   }
 
-  /// The grown units make the gradient of the last matrix long, and it would otherwise take most of the vector.
+  /// The direction that raises the loss. It halves the gradient of the last matrix, which the raised activations make
+  /// so large that it would dominate the vector.
   private func ascent(against gradient: Vector) -> Vector {
     (matrix.map { gradient.scaling($0.range, by: 0.5) } ?? gradient).scaled(by: -1)
   }

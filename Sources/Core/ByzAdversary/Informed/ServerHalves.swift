@@ -4,8 +4,8 @@ import ByzText
 
 /// Two halves of the honest servers, which colluding workers and servers drive apart.
 ///
-/// Signatures would convict a node that sends two different vectors. In a signed run, attackers therefore send only
-/// the first one, and nothing to the receivers of the second.
+/// Each half should get its own vector, but two signed vectors would prove that the sender equivocates. In a signed
+/// run, attackers therefore withhold by default: they send the first half its vector, and the second half nothing.
 struct ServerHalves: Sendable {
   static let withhold = Parameter.integer(
     "withhold", nil, in: 0...1, "1 to send nothing in place of the second of two vectors; by default 1 in a signed run")
@@ -14,7 +14,7 @@ struct ServerHalves: Sendable {
   let second: [NodeID]
   /// Whether slow links keep messages from the second half.
   let isSecondCutOff: Bool
-  /// The honest workers that are shown the second half. They are as many as MDA leaves out.
+  /// The last f honest workers, whose median model the attackers steer to the second half. MDA can drop all f of them.
   let minority: [NodeID]
   private let setting: FaultSetting
 
@@ -51,8 +51,9 @@ struct ServerHalves: Sendable {
     return attack
   }
 
-  /// What a server does in place of `action`, which sends a model: it moves the trained part far against `signs`, as a
-  /// step would. For the receivers in `opposed`, it moves it the other way, or against `others`.
+  /// Replaces the model that `action` sends by an outlier: it subtracts `far` times `signs` from the trained
+  /// parameters. For receivers in `opposed`, it uses `others` as the signs, or else the opposite signs. If the
+  /// attackers withhold, those receivers get nothing.
   func shifting(_ action: Action, against signs: Vector, except opposed: [NodeID] = [], with others: Vector? = nil)
     -> [Action]
   {

@@ -4,7 +4,7 @@ import ByzNumerics
 struct SplitDirections: Sendable {
   /// The first hidden layer.
   let layer: HiddenLayer?
-  /// The trained elements from the last matrix on.
+  /// The indices of the output layer: the last matrix, and all trained parameters after it.
   let head: Range<Int>
   private let lastMatrix: LastMatrix?
 

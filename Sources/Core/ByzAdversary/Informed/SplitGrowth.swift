@@ -2,7 +2,8 @@ import ByzNumerics
 import ByzProtocol
 import ByzText
 
-/// The attack `split-growth`: a `SplitView` for frequent gathers, which leave the halves little time to part.
+/// The attack `split-growth`: a variant of `SplitView` for runs with frequent gathers, in which the two halves of the
+/// honest servers (`ServerHalves`) have little time to drift apart.
 ///
 /// Its workers raise the hidden units of all servers in disguise, as in `lock-out`, and push only the last layer apart.
 /// Larger units magnify a small difference there. That makes honest momentums differ, which in turn lets the units grow
@@ -63,8 +64,8 @@ struct SplitGrowth: Sendable {
 
   /// Whether the workers treat the halves differently in `step`.
   ///
-  /// A vector that is withheld raises no units. So workers withhold only a few, right after a gather, since the halves
-  /// then stay apart for longest. After three in a row, servers would stop waiting for them.
+  /// A withheld vector does not help to raise the activations, and after three in a row, servers stop waiting for the
+  /// worker. So workers withhold only a few. They do so right after a gather, when the halves stay apart the longest.
   private func splits(at step: Int) -> Bool {
     guard halves.withholds else { return true }
     let interval = setting.configuration.training.gatherEvery

@@ -3,7 +3,7 @@ import ByzNumerics
 import ByzProtocol
 import ByzText
 
-/// The attack `split-view`, of workers and servers together.
+/// The attack `split-view`, of workers and servers together. It changes phase at two steps, the turn and the onset.
 ///
 /// 1. Between gathers, the workers push one half of the honest servers towards larger hidden units, and the other half
 ///    towards smaller ones.
@@ -26,7 +26,7 @@ struct SplitView: Sendable {
   private static let swingWeight: Float = 80
   /// Before the turn, workers go this many times as far from the honest mean as the honest majority is.
   private static let leadFactor: Float = 2
-  /// In honest standard deviations: how much further they go, and their least shift.
+  /// Before the turn, in honest standard deviations: a constant that workers add to that shift, and the minimum shift.
   private static let extraPush: Float = 0.7
   private static let minPush: Float = 0.4
   /// The shift of the last layer before the onset, in the same unit.
@@ -78,7 +78,7 @@ extension SplitView {
     let near = zip(observed.senders, observed.samples).filter { !halves.minority.contains($0.0) }.map(\.1)
     var offset = unit.scaled(by: setting.float("push"))
     if observed.step < turn, !near.isEmpty {
-      // Near the workers that get the same model, so that MDA leaves out the others.
+      // Stay near the honest majority, which trains on one model, so that MDA drops the minority.
       let lead = Forgery.mean(of: near).adding(-1, times: honest.mean)
       offset = Vector.elementwise(signs, lead, honest.deviation) { sign, lead, deviation in
         sign * max(Self.leadFactor * sign * lead + Self.extraPush * deviation, Self.minPush * deviation)

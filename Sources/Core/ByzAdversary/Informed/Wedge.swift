@@ -2,7 +2,8 @@ import ByzNumerics
 import ByzProtocol
 import ByzText
 
-/// The attack `wedge`, of workers and servers together. It ruins the model wherever gathers fail to contract.
+/// The attack `wedge`, of workers and servers together. It ruins the model if gathers fail to pull the honest servers'
+/// models together.
 ///
 /// 1. The workers push the last layer of half of the honest servers towards output 0, and that of the others away.
 /// 2. The servers make the second half the median of all honest workers. So these repair only that half, and never see
@@ -10,9 +11,10 @@ import ByzText
 /// 3. In gathers, the servers side with each receiver's own half, so that the halves stay apart.
 /// 4. In the last gather, they side with the poisoned half.
 ///
-/// Agreed inputs defeat this, unless slow links keep some honest servers' messages from the second half. The servers
-/// then send that half their votes, so that its deadlines run, but no relays or decisions, so that it gives up each
-/// agreement. In gathers, only that half gets their model. They are a witness for whatever a server reports.
+/// The servers' agreement on inputs defeats this, unless slow links keep some honest servers' messages from the second
+/// half. The attacking servers then send that half their votes, which start its deadlines. They withhold their relays
+/// and decisions, so that it gives up each agreement. In gathers, only that half gets their model. They also echo each
+/// honest server's report of the models that it holds, so that it counts them as witnesses.
 struct Wedge: Sendable {
   static let parameters: [Parameter] = [
     .push(1.5, "the workers' shift, in standard deviations"),

@@ -1,6 +1,7 @@
 import ByzNumerics
 import ByzProtocol
 
+/// Flips random bits in the header or the vector of a `share` of the messages, independently for each receiver.
 struct Corrupt: Fault {
   /// Damaged header bytes have positions below this, which wrap around in a shorter header (see ``Damage``).
   private static let headerBytes = 64

@@ -1,6 +1,7 @@
 import ByzNumerics
 import ByzProtocol
 
+/// Withholds the node's vectors and their hashes, but still requests models, so that the node keeps up with the run.
 struct Silent: Fault {
   let node: NodeID
   let configuration: ProtocolConfiguration
@@ -17,7 +18,8 @@ struct Silent: Fault {
   }
 }
 
-struct Unreliable: Fault {
+/// Drops, duplicates or delays messages, independently for each receiver.
+struct UnreliableLinks: Fault {
   var generator: SeededGenerator
   /// One delay in milliseconds for each copy of a message; nil sends the copy immediately.
   let delays: @Sendable (inout SeededGenerator) -> [Int?]
@@ -71,6 +73,7 @@ struct Dawdle: Fault {
   mutating func intercept(_ event: Event) -> Interception { held.intercept(event) }
 }
 
+/// Messages that a fault delays. `hold` returns a timer, and `intercept` releases the message when that timer fires.
 struct HeldMessages {
   private var messages: [Int: Action] = [:]
   private var next = 0

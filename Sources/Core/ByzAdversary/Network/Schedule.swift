@@ -105,8 +105,9 @@ package struct Schedule: Hashable, Sendable {
 
   /// A node crashes and restarts `after` milliseconds later.
   ///
-  /// A node that loses its disk counts as faulty until it has caught up, and so does any with n_ps <= 3 f_ps. Its crash
-  /// is postponed while there would be more faulty nodes than declared, and does not happen after its last step.
+  /// A node that loses its disk counts as faulty until it has caught up. If the run has at most 3f servers, so does a
+  /// node that keeps its disk. Its crash is postponed while there would be more faulty nodes than declared, and does
+  /// not happen after its last step.
   package struct Restart: Hashable, Sendable {
     package let node: NodeID
     package let at: Double
@@ -122,8 +123,8 @@ package struct Schedule: Hashable, Sendable {
     }
   }
 
-  /// All nodes stop, and restart with their checkpoints after `after` to 2 `after` milliseconds. If the stop is not
-  /// orderly, some cannot save their latest state, and some lose their newest checkpoint.
+  /// All nodes stop, and restart from their checkpoints between `after` and `2 * after` milliseconds later. If the stop
+  /// is not orderly, some cannot save their latest state, and some lose their newest checkpoint.
   package struct Outage: Hashable, Sendable {
     package let at: Double
     package let after: Double
@@ -156,7 +157,7 @@ package struct Schedule: Hashable, Sendable {
       case ahead
     }
 
-    /// Moments at which honest nodes may depend on the faulty ones.
+    /// When the faulty nodes fall silent. At these moments, honest nodes may depend on them.
     package enum Silence: Hashable, Sendable {
       /// When the first honest server is this many steps ahead of the last.
       case gap(Int)

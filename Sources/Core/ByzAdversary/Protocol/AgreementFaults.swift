@@ -4,8 +4,9 @@ import ByzText
 
 /// A server that tries to make honest servers decide on different inputs, or late.
 ///
-/// In each instance, it draws for each receiver what it votes, relays and decides, and when. A vote can only tip a slot
-/// on which honest servers differ, so its lies consist of what those have announced.
+/// In each agreement, it chooses at random for each receiver what it votes, relays and decides, and when. A vote has a
+/// slot for the hash of each sender's vector. A lie can only change the outcome of a slot on which honest servers
+/// differ, so it builds lies from the hashes that they have announced.
 struct FalseVotes: Fault {
   private enum Timing: CaseIterable {
     case atOnce, beforeDeadline, atDeadline, afterDeadline, never
@@ -93,9 +94,9 @@ extension AgreementMessage {
   }
 }
 
-/// The accomplice of `FalseVotes`: a worker whose momentum reaches only as many honest servers as a decision
-/// needs, or one fewer, so that the lying server's vote tips it. Some of the others get it when their grace period
-/// ends.
+/// The worker's side of `FalseVotes`. Its momentum reaches only as many honest servers as a decision needs, or one
+/// fewer, so that the lying server casts the deciding vote. The other honest servers get it after a random delay of up
+/// to two grace periods, or never.
 struct DisputedMomentums: Fault {
   let share: Float
   let setting: FaultSetting
@@ -114,7 +115,7 @@ struct DisputedMomentums: Fault {
     guard generator.uniform() < share else { return [action] }
     let honest = setting.honestServers
     let servers = setting.configuration.quorums.servers
-    // A momentum that is often left out does no harm, and servers stop waiting for it.
+    // It usually reaches enough servers: a worker that is often left out does no harm, and servers stop waiting for it.
     let needed = min(servers.count - 2 * servers.byzantine, (servers.count + 1) / 2)
     let reached = generator.uniform() < 0.2 ? needed - 1 : needed
     let others = generator.permutation(of: honest.count).dropFirst(reached).map { honest[$0] }
@@ -125,25 +126,27 @@ struct DisputedMomentums: Fault {
   }
 }
 
-/// Keeps f_w honest workers out of every step, by timing alone.
+/// Delays or withholds messages so that f honest workers, the victims, are too late for every step.
 ///
-/// The attackers make one honest server late. Their server withholds its model from the victims, which then need the
-/// late one. Without an agreement on inputs, the late server in turn waits for the victims, and so stays late. With
-/// one, it must fetch the attackers' momentums, and gets their server's votes only at its deadline.
+/// The attackers make one honest server late. The attacking server withholds its model from the victims, which must
+/// then wait for the late server's model. Without agreement on inputs, the late server in turn waits for the victims,
+/// and so stays late. With agreement, it stays late because it must fetch the attackers' momentums, and gets the
+/// attacking server's votes only just before the deadline.
 struct ShutOut: Fault {
   private let setting: FaultSetting
   private let lateServers: [NodeID]
   private let victims: [NodeID]
   private var held = HeldMessages()
   private var clock = StepClock()
-  /// Of a worker: when the first model of the newest step came, and how many milliseconds later that of a late server.
+  /// On a worker: when the first model of the newest step arrived, and the lag of a late server's model in
+  /// milliseconds.
   private var models = (step: 0, firstAt: Duration.zero, lag: 0.0)
-  /// Of a server: its models for the late servers' gather, which it sends once they are there.
+  /// On a server: the gather model for each late server, held back until that server has sent its own.
   private var gatherModels: [NodeID: Action] = [:]
 
   /// The share of a grace period that the attackers let pass.
-  private static let dawdling = 0.9
-  /// As a share of a step. A server that is later skips steps, and so catches up.
+  private static let delayShare = 0.9
+  /// The maximum delay of a momentum, as a share of a step. A server that lags more skips steps, and so catches up.
   private static let maxLag = 0.7
 
   init(_ setting: FaultSetting) {
@@ -181,11 +184,11 @@ struct ShutOut: Fault {
     case .vector(.model, _, _):
       clock.reach(step)
       return action.restricted { !victims.contains($0) && !lateServers.contains($0) }
-    // The late servers would wait for these as long as the start may take.
+    // Step 0 is spared, since the late servers would wait for the whole grace period of the start.
     case _ where step == 0:
       return [action]
     case .agreement:
-      let delay = Int(Self.dawdling * Double(configuration.agreementDeltaMilliseconds))
+      let delay = Int(Self.delayShare * Double(configuration.agreementDeltaMilliseconds))
       return onTime + late.map { held.hold($0, afterMilliseconds: delay) }
     case .vector where configuration.agreesOnInputs, .input:
       return onTime
@@ -194,7 +197,7 @@ struct ShutOut: Fault {
       return onTime
     case .vector(.momentum, _, _):
       let work = (clock.now - models.firstAt) / .milliseconds(1)
-      let delay = min(models.lag + Self.dawdling * configuration.settings.graceShare * work, Self.maxLag * work)
+      let delay = min(models.lag + Self.delayShare * configuration.settings.graceShare * work, Self.maxLag * work)
       return onTime + late.map { held.hold($0, afterMilliseconds: Int(delay)) }
     default:
       return [action]
@@ -202,9 +205,10 @@ struct ShutOut: Fault {
   }
 }
 
-/// A server that sends only hashes, also on request and in its turn, and keeps back its signature of the final model.
+/// A server that sends only the hash of its model, even when it should send the model itself. It also withholds its
+/// signature of the final model.
 struct WithheldModels: Fault {
-  /// How often the hash is that of no model.
+  /// The probability that the hash is false.
   let falseShare: Float
   let seed: UInt64
 

@@ -1,6 +1,7 @@
 import ByzNumerics
 import ByzProtocol
 
+/// Fuzzes the protocol: it drops, repeats or falsifies a `share` of the messages, or adds unsolicited ones.
 struct Arbitrary: Fault {
   let share: Float
   let node: NodeID
@@ -77,6 +78,7 @@ struct Arbitrary: Fault {
     return generator.index(below: 2) == 0 ? [signed, forged] : statements.map { $0 == signed ? forged : $0 }
   }
 
+  /// `message` with its step shifted by a random number from -4 to 4.
   private mutating func displaced(_ message: Message) -> Message {
     let shift = generator.index(below: 9) - 4
     switch message {

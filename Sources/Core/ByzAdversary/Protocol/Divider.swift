@@ -1,7 +1,8 @@
 import ByzNumerics
 import ByzProtocol
 
-/// Tries to divide resuming servers among steps of which only few have a checkpoint.
+/// A server that tries to keep restarted servers from agreeing on the step at which they resume. It lures each to a
+/// different step, for which only a few servers have a checkpoint.
 ///
 /// 1. In generation 0 it trains like an honest server, and stores the others' signed models.
 /// 2. It does not help restarted servers to resume, and complains, so that generation 1 begins while an honest server
@@ -21,8 +22,8 @@ struct Divider: Fault {
   /// By step and author.
   private var stored: [Int: [NodeID: Stored]] = [:]
   private var isReplaying = false
-  /// By each server's first vote in this generation, its steps between the periodic checkpoints. Only servers that
-  /// were stopped near these steps have them.
+  /// For each server, the saved steps in its first vote of this generation, without those of periodic checkpoints. Only
+  /// servers that were stopped near these steps have saved them.
   private var rareSteps: [NodeID: Set<Int>] = [:]
 
   init(of node: NodeID, in configuration: ProtocolConfiguration) {
@@ -66,7 +67,8 @@ struct Divider: Fault {
     return Interception(events: [event])
   }
 
-  /// The server's own rare steps, or else one of a single other server. Accomplices choose the same.
+  /// The steps that this node claims to have saved when it answers `server`: that server's rare steps or, if it has
+  /// none, a step that only one other server has. The choice is deterministic, so accomplices make the same.
   private func offer(to server: NodeID) -> Set<Int> {
     guard let rank = servers.filter({ rareSteps[$0] == [] }).firstIndex(of: server) else {
       return rareSteps[server] ?? []

@@ -12,6 +12,8 @@ struct ForgedSignatures: Fault {
   }
 }
 
+/// Equivocates at `step`, and immediately sends zeros for the next `count` steps, so that receivers might evict the
+/// evidence before they report it.
 struct BuriedEquivocation: Fault {
   var equivocation: Equivocation
   let step: Int

@@ -53,6 +53,7 @@ struct Hang: Fault {
   }
 }
 
+/// Goes down instead of sending its first vector of `step`, and starts from its initial state after `milliseconds`.
 struct Restart: Fault {
   let step: Int
   let milliseconds: Int
@@ -86,6 +87,7 @@ struct Flood: Fault {
   }
 }
 
+/// Puts load on other nodes: with each vector that it sends, it repeatedly requests their vectors of recent steps.
 struct Greedy: Fault {
   let times: Int
   let node: NodeID

@@ -1,8 +1,8 @@
 import ByzNumerics
 import ByzProtocol
 
-/// Sends messages only to some nodes, the same as all nodes with this fault. These get ahead with its help. The others
-/// then need every honest node, even those that are behind.
+/// From `step` on, sends messages only to a favoured `share` of the nodes. All nodes with this fault favour the same
+/// ones, which get ahead. The others then need every honest node for a quorum, even those that are behind.
 struct Partial: Fault {
   let share: Float
   let step: Int

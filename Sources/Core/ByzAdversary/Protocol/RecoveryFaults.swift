@@ -1,7 +1,8 @@
 import ByzProtocol
 
-/// Claims in every generation that it was restarted. A server also complains, tells some servers that it is ready for
-/// later generations, and some workers that it is in them.
+/// Tries to make the servers begin new generations, by claiming repeatedly that it was restarted and that the run has
+/// stalled. A server also tells some servers that it is ready for later generations, and some workers that it has
+/// entered the next one.
 struct Complainer: Fault {
   let node: NodeID
   let peers: [NodeID]

@@ -2,9 +2,9 @@ import ByzProtocol
 
 /// A server that tries to end each agreement before the slowest honest vectors have arrived.
 ///
-/// In a step, it repeats the first announcement that it hears as its own vote. In a gather, only one honest server gets
-/// its model. That one alone has a quorum while another is late, finds no support, and votes anyway after a while.
-/// Together with this server's empty vote, that makes all others vote.
+/// When servers agree on momentums, it copies the first announcement that it receives, and sends that as its vote. In a
+/// gather, it sends its model to only one honest server. While another server is late, only that receiver has a quorum.
+/// It finds no support, but votes anyway after a while. Its vote and the attacker's empty one make all others vote.
 struct EarlyVotes: Fault {
   let honestServers: [NodeID]
   private(set) var newest = InstanceID(.momentum, step: -1)
@@ -29,14 +29,15 @@ struct EarlyVotes: Fault {
   }
 }
 
-/// A server that answers no ping, so that the others take it to be as far away as Delta permits.
+/// A server that answers no ping, so that the others assume the highest latency that the timeout Delta permits.
 struct FeignedDistance: Fault {
   func rewrite(_ action: Action) -> [Action] { if case .send(.pong, _) = action { [] } else { [action] } }
 }
 
-/// A worker that makes servers extend its time as often as they will, and uses up the other grace periods.
+/// A worker that slows the run down by sending each momentum just before the grace period ends.
 ///
-/// It holds one momentum back until the next step is nearly over. So it gets that step's model as late as possible.
+/// Periodically, it holds a momentum back until the next step is nearly over. It then gets that step's model as late as
+/// possible, which makes the servers extend their wait for it.
 struct Straggler: Fault {
   let setting: FaultSetting
   private(set) var held = HeldMessages()
@@ -44,7 +45,7 @@ struct Straggler: Fault {
   private(set) var computingSince = Duration.zero
 
   /// The share of the permitted time that it uses.
-  private static let caution = 0.97
+  private static let safetyFactor = 0.97
 
   mutating func advance(to time: Duration) { now = time }
 
@@ -57,7 +58,7 @@ struct Straggler: Fault {
     let allowed = gradient * (1 + setting.configuration.settings.graceShare)
     // Accomplices take turns.
     let isTurn = (step + 2 * setting.node.index) % setting.integer("every") == 1
-    let delay = Self.caution * allowed * (isTurn ? 2 : 1) - gradient
+    let delay = Self.safetyFactor * allowed * (isTurn ? 2 : 1) - gradient
     return [held.hold(action, afterMilliseconds: max(0, Int(delay)))]
   }
 }

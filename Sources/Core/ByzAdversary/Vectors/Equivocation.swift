@@ -38,6 +38,7 @@ struct Equivocation: Fault {
   }
 }
 
+/// Shifts vectors one way for receivers at even positions, and the opposite way for those at odd positions.
 struct Split: Fault {
   let scale: Float
   let seed: UInt64

@@ -1,7 +1,8 @@
 import ByzNumerics
 import ByzProtocol
 
-/// A server that attacks the workers' `IncrementChains`. It signs one hash in each step, and so is never convicted.
+/// A server that sends false increments, the quantized changes from which workers rebuild its model (see
+/// `IncrementChains`). It signs only one hash in each step, so nobody can prove that it equivocates.
 struct FalseIncrements: Fault {
   let configuration: ProtocolConfiguration
   /// The server's true models of recent steps, and what it sends in their place.

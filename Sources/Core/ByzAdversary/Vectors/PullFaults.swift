@@ -60,7 +60,7 @@ struct Drift: Fault {
     reference = (step, reference.map { $0.step == step ? min($0.length, length) : length } ?? length)
   }
 
-  /// The gradient between two successive momentums; approximate for Nesterov momentum.
+  /// Recovers a worker's gradient from two successive momentums. The result is approximate for Nesterov momentum.
   private func gradient(_ momentum: Vector, after previous: Vector?) -> Vector {
     guard let recursion = configuration.training.momentum, recursion.location == .worker else { return momentum }
     let beta = Float(recursion.coefficient)
@@ -69,6 +69,7 @@ struct Drift: Fault {
   }
 }
 
+/// A server that sends every second worker its model times `factor`.
 struct Unfair: Fault {
   let factor: Float
   let quorums: Quorums

@@ -14,9 +14,11 @@ extension VectorFault {
   }
 }
 
+/// Applies a fixed function to every vector that the node sends.
 struct Forging: VectorFault {
   let forge: @Sendable (Vector) -> Vector
-  /// A server sends one model many times. A large one takes longer to forge than the next request to come.
+  /// Caches the last forgery. A server sends one model many times, and forging a large one for each request is too
+  /// slow.
   private var last: (honest: Vector, forged: Vector)?
 
   init(forge: @escaping @Sendable (Vector) -> Vector) { self.forge = forge }

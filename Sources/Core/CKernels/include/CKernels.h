@@ -1,14 +1,21 @@
+// CKernels has the SIMD loops over vectors of floats: distances, means, medians, momentum updates and quantization.
+// This header is its whole interface. CKernels.c compiles the kernels once for each instruction set, and the argument
+// `instructions` selects the version. It must not exceed `byz_best_instructions()`.
+//
+// `rows` points to `count` input vectors of `length` elements each, and `result` to the output. The rank of a value is
+// its index in ascending order among the rows' values of one coordinate. Kernels allocate no memory, start no threads
+// and do not check their arguments. The caller provides all buffers, including the working memory `scratch`.
+//
+// Results have the same bits on every processor and with every instruction set, so that servers with the same inputs
+// compute the same model. Each operation is rounded as documented here, sums have a fixed order, and only exact
+// products are fused with sums.
+
 #ifndef C_KERNELS_H
 #define C_KERNELS_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-// The inner loops over vectors of floats. `rows` has `count` vectors of `length` elements each, and `result` gets one.
-//
-// Results are the same bits on every processor and with every instruction set: each operation is rounded as written
-// here, sums have a fixed order, and only exact products are fused with sums.
 
 // Instruction sets. Each one extends those before it.
 enum __attribute__((enum_extensibility(closed))) byz_instructions {
@@ -17,22 +24,22 @@ enum __attribute__((enum_extensibility(closed))) byz_instructions {
   byz_instructions_avx512,    // AVX-512F and VL.
 };
 
-// The last set that this processor supports. The environment variable BYZSGD_INSTRUCTIONS=portable selects the first,
-// to measure the difference.
+// The most capable set that this processor supports. The environment variable BYZSGD_INSTRUCTIONS=portable forces the
+// portable one, to measure the difference.
 enum byz_instructions byz_best_instructions(void);
 
 // How many coordinates of each vector are in the cache at a time when distances are computed.
 enum { byz_distance_block = 128 };
 
-// What is summed over the coordinates of two vectors.
+// What is summed over the coordinates of two vectors: the product a * b, or the squared difference (a - b)^2.
 enum __attribute__((enum_extensibility(closed))) byz_pair_term { byz_pair_term_product, byz_pair_term_square };
 
 // Sets `sums`, `count` rows of `count` doubles, to the inner products of the vectors, or to their squared Euclidean
 // distances. `scratch` has space for `count` blocks of doubles, aligned to 64 bytes. Only the diagonal and the sums
 // with the first `wanted` rows are needed: the others may be 0.
 //
-// All operations are on doubles. In each block, coordinate i is added to sum i modulo 8 of eight sums. Then
-// ((0 + 4) + (2 + 6)) + ((1 + 5) + (3 + 7)) is added to the result.
+// All operations are on doubles. In each block, coordinate i is added to the partial sum s[i % 8]. Then
+// ((s0 + s4) + (s2 + s6)) + ((s1 + s5) + (s3 + s7)) is added to the result.
 void byz_pair_sums(
   enum byz_instructions instructions, enum byz_pair_term term, const float *const *rows, size_t count, size_t wanted,
   size_t length, double *scratch, double *sums);
@@ -58,8 +65,8 @@ void byz_combine(
 // or from zero if `weights` is NULL. The combination is not stored, and each row is read from memory once.
 //
 // Differences, squares and sums are doubles. In each block of byz_distance_block coordinates, coordinate i is added to
-// sum i modulo 16 of sixteen sums. Then sum i + 8 is added to sum i for i < 8, and sum i + 4 to sum i for i < 4. Then
-// (0 + 2) + (1 + 3) is added to the distance.
+// the partial sum s[i % 16]. Then s[i] += s[i + 8] for i < 8, and s[i] += s[i + 4] for i < 4.
+// Finally, (s0 + s2) + (s1 + s3) is added to the distance.
 void byz_squared_distances_to_combination(
   enum byz_instructions instructions, const float *const *rows, const double *weights, size_t count, size_t length,
   double *squares);
@@ -74,7 +81,7 @@ bool byz_is_finite(enum byz_instructions instructions, const float *elements, si
 // Quantized elements are in blocks of 128. A block has a scale in bfloat16, and then a signed integer of 8 or 4 `bits`
 // for each element. With 4 bits, byte i has integer i in its lower half, and integer i + 64 in its upper half.
 enum { byz_quantized_block = 128 };
-// The bits of 2^-100 and of 2^100. Between these scales, no element is subnormal or infinite.
+// The bfloat16 encodings of 2^-100 and 2^100. Between these scales, no decoded element is subnormal or infinite.
 enum { byz_min_scale = (127 - 100) << 7, byz_max_scale = (127 + 100) << 7 };
 
 static inline size_t byz_block_bytes(int bits) { return 2 + byz_quantized_block * (size_t)bits / 8; }
@@ -95,12 +102,13 @@ static inline float byz_block_scale(const void *block) {
 void byz_quantize(
   enum byz_instructions instructions, int bits, uint64_t step, const float *elements, size_t length, void *blocks);
 
-// Decodes `length` elements from `start` on. That is exact: each is an integer of 11 bits times a scale of 8.
+// Decodes `length` elements from `start` on. Nothing is rounded: each element is an integer of at most 11 bits times a
+// scale with 8 significant bits, which fits a float.
 void byz_dequantize(
   enum byz_instructions instructions, int bits, uint64_t step, const void *blocks, size_t start, size_t length,
   float *result);
 
-// Up to so many rows are sorted in registers.
+// The maximum number of rows that are sorted in registers. More rows need a `byz_network`.
 enum { byz_register_rows = 16 };
 
 // The coordinate-wise median of 1 <= `count` <= byz_register_rows vectors of finite elements. For an even count, it is
@@ -114,14 +122,14 @@ struct byz_comparator {
   bool is_low_read, is_high_read;
 };
 
-// Comparators that move the values of the needed ranks to their positions, if each group of four values is sorted
-// before. For the first `whole` ones, both values are read later.
+// A selection network: `count` comparators that move the values of the needed ranks to their sorted positions. It
+// assumes that each group of four values is already sorted. The first `whole` comparators always store both outputs.
 struct byz_network {
   const struct byz_comparator *comparators;
   size_t whole, count;
 };
 
-// The most bytes of each vector that pass through a network at a time.
+// The maximum number of bytes of each vector that pass through a network at a time.
 enum { byz_network_block = 128 };
 
 // Like byz_median_in_registers, for any number of vectors, by a `network` for the middle ranks. `scratch` has space for
@@ -130,7 +138,7 @@ void byz_median_by_network(
   enum byz_instructions instructions, struct byz_network network, const float *const *rows, size_t count,
   size_t length, void *scratch, float *result);
 
-// How the n sorted values of a coordinate are combined without f of them, or 2f.
+// A robust mean of the n sorted values of one coordinate, of which f may be outliers.
 enum __attribute__((enum_extensibility(closed))) byz_fold {
   byz_fold_middle,         // The mean without the f smallest and the f largest.
   byz_fold_around_median,  // The mean of the n - f closest to the median.
@@ -147,8 +155,9 @@ void byz_fold_sorted(
   enum byz_instructions instructions, enum byz_fold fold, size_t dropped, struct byz_network network,
   const float *const *rows, size_t count, size_t length, void *scratch, float *result);
 
-// `count` >= 2 * `dropped` + 1 rows and as many deviations, all of finite elements, and a share from 0 to 1 for each
-// deviation. `network` is as for byz_fold_middle.
+// The arguments of byz_guard_center. There are `count` >= 2 * `dropped` + 1 rows. Each has a deviation (see
+// byz_deviation_update), and a share from 0 to 1 that weights the deviation. All elements must be finite. `network` is
+// as for byz_fold_middle.
 struct byz_guard {
   const float *const *rows, *const *deviations;
   const float *center, *shares;
@@ -157,7 +166,8 @@ struct byz_guard {
   struct byz_network network;
 };
 
-// The middle of some values reaches from the rank `dropped` to `count` - 1 - `dropped`.
+// Corrects the aggregate `center` by the workers' past deviations, for the rule `guarded-mda`. In each coordinate, the
+// "middle" is the range of the values that remain without the `dropped` smallest and the `dropped` largest.
 //
 //     mean   = the sum of share * deviation in index order, clamped to the middle of the deviations
 //     result = center + weight * mean, clamped to the middle of the rows
@@ -166,8 +176,9 @@ struct byz_guard {
 void byz_guard_center(
   enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, float *result);
 
-// The new deviation is weight * (row - aggregate) + decay * deviation. Operations are floats, and one that overflows
-// gives the largest finite float. Subnormal results become zero.
+// A worker's deviation is a decaying sum of the differences between its vectors and the aggregates. The new deviation
+// is weight * (row - aggregate) + decay * deviation. Operations are on floats, and one that overflows gives the largest
+// finite float. Subnormal results become zero.
 struct byz_deviation_update {
   const float *row, *deviation, *aggregate;
   float weight, decay;
@@ -208,9 +219,8 @@ static inline void byz_prefetch(const void *bytes, size_t length) {
 // Transposes a matrix of `rows` contiguous rows.
 void byz_transpose(const float *elements, size_t rows, size_t columns, float *result);
 
-// Writes 8 sums to `result`. Sum k contains the elements k, k + 8, k + 16 and so on, in this order, as doubles with
-// random signs. For each 64 elements, one number is drawn from `seed`, whose bits, from the lowest on, tell which signs
-// change.
+// A random projection to 8 dimensions. result[k] is the sum of the elements k, k + 8, k + 16 and so on, in this order,
+// as doubles with random signs. Element i is negated if bit i % 64 of SplitMix64(seed + i / 64) is set.
 void byz_project(
   enum byz_instructions instructions, const float *elements, size_t length, uint64_t seed, double *result);
 
