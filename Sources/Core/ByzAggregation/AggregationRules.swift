@@ -3,17 +3,20 @@ import ByzText
 
 /// A rule or a pre-aggregation that a topology can name.
 public struct RuleDescription<Value: Sendable>: Sendable {
+  /// The name in a topology, such as `trimmed-mean`.
   public let name: String
   /// What it does, as a sentence without a full stop.
   public let summary: String
+  /// The parameters that `make(with:)` accepts, with their defaults and valid ranges.
   public private(set) var parameters: [Parameter] = []
-  /// What it needs for n inputs, of which f may be Byzantine.
+  /// The inequalities that must hold for n inputs, of which f may be Byzantine, as text for users.
   public private(set) var condition = "n >= 2f + 1"
   fileprivate let makeValue: @Sendable ([String: Double]) -> Value
 
   /// Makes the rule or pre-aggregation. Missing parameters get their default values.
   ///
-  /// - Throws: a ``SpecificationError`` if `given` has an unknown parameter or an invalid value.
+  /// - Throws: a ``SpecificationError`` if `given` has an unknown parameter or an invalid value, or lacks a required
+  ///   parameter.
   public func make(with given: [String: Double] = [:]) throws(SpecificationError) -> Value {
     if let violation = parameters.violation(of: given, for: name) { throw SpecificationError(description: violation) }
     return makeValue(parameters.completed(given))
@@ -27,8 +30,9 @@ extension RuleDescription {
   }
 }
 
-/// An invalid rule name or parameter. The description is a sentence without a full stop.
+/// The error for a specification with an unknown name, an invalid parameter or an invalid combination.
 public struct SpecificationError: Error, CustomStringConvertible {
+  /// What is wrong, such as `there is no rule 'medain'; did you mean 'median'?`.
   public let description: String
 }
 
@@ -115,7 +119,7 @@ public enum AggregationRules {
       "averages all inputs, weighted by the workers' numbers of examples, without any defence", needs: "n >= 1"),
   ]
 
-  /// All pre-aggregations.
+  /// All pre-aggregations that a topology can list under `before`.
   public static let preAggregations: [RuleDescription<any PreAggregation>] = [
     .init("nnm", NearestNeighbourMixing(), "replaces every input by the average of its n - f nearest inputs"),
     .init(
@@ -142,7 +146,8 @@ public enum AggregationRules {
   /// - Parameters:
   ///   - specification: the rule with its parameters and pre-aggregations.
   ///   - custom: makes a rule that is not in this catalogue, or returns nil.
-  /// - Throws: a ``SpecificationError`` that lists the known names or parameters.
+  /// - Throws: a ``SpecificationError`` if a name is unknown, if a parameter is unknown, missing or invalid, or if
+  ///   `fedavg` has a pre-aggregation.
   public static func rule(
     _ specification: AggregationSpecification, custom: (Specification) -> (any AggregationRule)? = { _ in nil }
   ) throws(SpecificationError) -> any AggregationRule {
@@ -174,9 +179,9 @@ public enum AggregationRules {
   ) throws(SpecificationError) -> Value {
     let name = specification.name
     if let match = known.first(where: { $0.name == name }) { return try match.make(with: specification.parameters) }
-    let isStep = kind == .rule && preAggregations.contains { $0.name == name }
+    let isPreAggregation = kind == .rule && preAggregations.contains { $0.name == name }
     throw SpecificationError(
-      description: isStep
+      description: isPreAggregation
         ? "'\(name)' is a pre-aggregation: write {rule: mda, before: [\(specification)]}"
         : kind.problem(withUnknown: name, among: known.map(\.name)))
   }

@@ -7,14 +7,14 @@ import ByzText
 /// Other installed modules are rejected: functions get what peers send, which `pickle.loads`, for example, would
 /// execute.
 package struct CustomFunction: Hashable, Sendable {
-  /// The file, or `module`.
+  /// The path of the Python file, or the module name `byzfl`.
   package let location: String
   /// The name of a function there, or of a class whose objects can be called.
   package let name: String
   /// Passed to the function by name.
   package private(set) var parameters: [String: Double]
 
-  /// What a function can get besides the vectors. It gets those for which it has a parameter.
+  /// The optional arguments of a function, besides the vectors. It receives those that its signature names.
   package struct Facts: Sendable {
     /// The number of vectors that a server aggregates, and how many of them may be Byzantine.
     package var n, f: Int
@@ -39,7 +39,7 @@ package struct CustomFunction: Hashable, Sendable {
   package struct StepFacts: Sendable {
     /// The step, from 0, and the run's number of steps.
     package let number, steps: Int
-    /// The factor of the aggregate in this step's update.
+    /// The learning rate: the factor of the aggregate in this step's update.
     package let rate: Double
     /// The trained tensors, in the order of a vector.
     package let tensors: [ParameterShape]
@@ -55,7 +55,7 @@ package struct CustomFunction: Hashable, Sendable {
     }
   }
 
-  /// What only an attack can get. Vectors have the length of the other vectors.
+  /// The optional arguments that only an attack can receive. Their vectors are as long as the function's inputs.
   package struct AttackFacts: Sendable {
     /// The run's aggregation rule.
     package let rule: String

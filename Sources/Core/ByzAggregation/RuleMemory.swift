@@ -1,16 +1,16 @@
 import ByzNumerics
 
-/// What an aggregation rule keeps from step to step. Each server has its own, and attackers that search predict it.
+/// What an aggregation rule keeps from step to step. Each server has its own, and some attacks predict it.
 ///
-/// Only the rule knows what its memory means. A rule with a memory states its ``AggregationRule/memorySize``, and
-/// implements ``AggregationRule/aggregate(_:tolerating:in:updating:)``. There it uses one or both of these:
+/// Only the rule knows what its memory means. A rule with a memory states its `AggregationRule.memorySize`, and
+/// implements `AggregationRule.aggregate(_:tolerating:in:updating:)`. There it uses one or both of these:
 ///
-/// | part | outlives | example |
+/// | part | survives a restart | example |
 /// | --- | --- | --- |
-/// | ``saved``, one vector | a restart, since checkpoints have it | ``CenteredClipping`` |
-/// | a ``RuleState`` of the rule's own type | a generation, but not a restart | ``GuardedMinimumDiameterAveraging`` |
+/// | ``saved``, one vector | yes, since checkpoints have it | ``CenteredClipping`` |
+/// | a ``RuleState`` of the rule's own type | no | ``GuardedMinimumDiameterAveraging`` |
 ///
-/// A state for each sender finds them in ``AggregationContext/senders``, which is nil after bucketing.
+/// To keep a state for each sender, a rule reads ``AggregationContext/senders``, which is nil after bucketing.
 ///
 /// No guarantee of a rule may depend on its memory: a server that has caught up continues with an older one.
 public struct RuleMemory: Sendable {
@@ -18,27 +18,33 @@ public struct RuleMemory: Sendable {
   public struct Size: Sendable {
     /// Whether the rule sets ``RuleMemory/saved``.
     public let savesVector: Bool
-    /// The vectors in its state for each sender, if any sender may be Byzantine.
+    /// The number of vectors that the rule's state holds for each sender if f > 0. Each is as long as an input.
     public let vectorsPerSender: Int
 
+    /// Declares whether a rule sets the saved vector, and how many vectors it keeps for each sender.
     public init(savesVector: Bool = false, vectorsPerSender: Int = 0) {
       self.savesVector = savesVector
       self.vectorsPerSender = vectorsPerSender
     }
   }
 
-  /// The vector that checkpoints have, as long as an input.
+  /// The vector that is written to checkpoints, and so survives a restart. It is as long as an input, or nil if the
+  /// rule has saved none.
   public var saved: Vector?
-  /// Nil until the rule has called ``withState(_:)``.
+  /// The rule's own state, which checkpoints omit. In an empty memory, it is nil until the rule calls
+  /// ``withState(_:)``.
   public private(set) var state: (any RuleState)?
 
-  /// By default, the memory before the first aggregation.
+  /// Makes a memory with these contents. Without arguments, it is the empty memory before the first aggregation.
   public init(saved: Vector? = nil, state: (any RuleState)? = nil) {
     self.saved = saved
     self.state = state
   }
 
-  /// Lets `body` change the state. This memory keeps no second reference to the state's vectors meanwhile.
+  /// Lets `body` change the state in place, and returns its result. If there is no state of this type, `body` gets a
+  /// new one, which replaces any other.
+  ///
+  /// During the call, the memory keeps no second reference to the state, so changing it causes no copy.
   public mutating func withState<State: RuleState, Result>(_ body: (inout State) -> Result) -> Result {
     var taken = state as? State ?? State()
     state = nil
@@ -46,13 +52,15 @@ public struct RuleMemory: Sendable {
     return body(&taken)
   }
 
-  /// See ``RuleState/noteGather(_:)``.
+  /// Tells the state, if there is one, how a gather has moved the server's model.
+  ///
+  /// - Parameter move: nil if it is unknown, or if the server's update is not the learning rate times the aggregate.
   public mutating func noteGather(_ move: GatherMove?) { state?.noteGather(move) }
 
-  /// All vectors of the memory. Servers compare their hashes.
+  /// The saved vector, if any, followed by those of the state. Servers compare their memories by the hashes of these.
   public var vectors: [Vector] { [saved].compactMap(\.self) + (state?.vectors ?? []) }
 
-  /// See ``RuleState/identity``.
+  /// See `RuleState.identity`.
   package var identity: [UInt64]? {
     let ofSaved = [saved?.identity ?? 0]
     guard let state else { return ofSaved }
@@ -65,40 +73,50 @@ public protocol RuleState: Sendable {
   /// The state before the first aggregation.
   init()
 
-  /// Called after each gather.
+  /// Updates the state after a *gather*, the round in which servers exchange their models and move to the median.
   ///
-  /// - Parameter move: nil if it is unknown, or if the server does not move its model by rate times aggregate.
+  /// - Parameter move: how the server's model has changed; nil if that is unknown, or if the server's update is not the
+  ///   learning rate times the aggregate.
   mutating func noteGather(_ move: GatherMove?)
 
   /// For reports: how much the sender of each input of the last aggregation counts in the long run, from 0 to 1. Empty
   /// if the rule has no such weights.
   var senderWeights: [Double] { get }
 
-  /// The vectors that decide later aggregates, in an order that is the same on all servers. By their hashes, servers
-  /// that agree on their inputs notice that their states differ.
+  /// The vectors that affect later aggregates, in the same order on all servers. Servers that agree on their inputs
+  /// compare the hashes of these to detect that their states differ.
   var vectors: [Vector] { get }
 
-  /// Numbers that are equal only for states that behave alike. With them, the servers of a simulation share an
-  /// aggregation. With nil, each computes its own.
+  /// A cache key, which must be equal only for states that behave alike. It lets the servers of a simulation share one
+  /// aggregation. If it is nil, each server computes its own.
   var identity: [UInt64]? { get }
 }
 
 extension RuleState {
+  /// By default, a gather leaves the state unchanged.
   public mutating func noteGather(_ move: GatherMove?) {}
 
+  /// Empty by default: the rule reports no weights for its senders.
   public var senderWeights: [Double] { [] }
 
+  /// Empty by default, so servers do not detect differences between their states.
   public var vectors: [Vector] { [] }
 
+  /// Nil by default, so each server of a simulation computes its own aggregation.
   public var identity: [UInt64]? { nil }
 }
 
-/// How a gather has changed the trained parameters of a server. Both vectors are finite.
+/// How a server's trained parameters have changed in a *gather*, the round in which servers exchange their models and
+/// move to the median.
 public struct GatherMove: Sendable {
-  public let start, end: Vector
+  /// The d trained parameters before the gather. All are finite.
+  public let start: Vector
+  /// The d trained parameters after the gather. All are finite.
+  public let end: Vector
   /// The learning rate of the gather's step.
   public let rate: Double
 
+  /// Describes a move between two finite vectors of the same length, in a step with the learning rate `rate`.
   public init(from start: Vector, to end: Vector, rate: Double) {
     self.start = start
     self.end = end

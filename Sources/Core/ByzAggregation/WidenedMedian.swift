@@ -1,6 +1,8 @@
 import ByzNumerics
 
-/// The result of a gather: in each coordinate, the mean of the median and of up to f values on each side of it.
+/// Returns, in each coordinate, the mean of the median and of up to f values on each side of it.
+///
+/// Servers apply it to each other's models in a *gather*, the round that pulls these models together.
 /// The f lowest and the f highest values never count, so the result is between honest values.
 ///
 /// The plain median need not bring servers closer. Let four honest servers have the values 0, 0, 3 and 3:
@@ -20,7 +22,8 @@ import ByzNumerics
 /// - Parameters:
 ///   - inputs: at least one finite vector, all of one length.
 ///   - f: how many of them may be Byzantine.
-///   - threads: the most threads that compute it.
+///   - threads: the maximum number of threads, which does not affect the result.
+/// - Returns: a vector as long as the inputs.
 public func widenedMedian(of inputs: [Vector], tolerating f: Int, threads: Int = 1) -> Vector {
   let belowMedian = (inputs.count - 1) / 2
   let dropped = max(f, belowMedian - f)

@@ -8,7 +8,7 @@ package enum HelperThreads {
   /// The sum over all helping threads of this process, in seconds.
   package static var cpuSeconds: Double { Double(totalNanoseconds.load(ordering: .relaxed)) * 1e-9 }
 
-  /// Runs `work` on behalf of the thread `caller`.
+  /// Runs `work`, and adds its CPU time to `cpuSeconds` unless the current thread is `caller`.
   package static func work(for caller: pthread_t, _ work: () -> Void) {
     guard pthread_equal(pthread_self(), caller) == 0 else { return work() }
     let start = nanoseconds(of: CLOCK_THREAD_CPUTIME_ID)

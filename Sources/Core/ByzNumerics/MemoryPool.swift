@@ -1,10 +1,10 @@
 import Glibc
 import Synchronization
 
-/// Keeps the memory of released large vectors for new ones.
+/// Recycles the memory of large vectors.
 ///
-/// The system would map and clear it again: half of the CPU time of a step with vectors of 40 MB. All vectors of
-/// a process have the length of its model, so a few blocks are enough.
+/// Without it, the kernel maps and clears the memory of each new vector, which takes half of a step's CPU time with
+/// vectors of 40 MB. The vectors of a process have the length of its model, so a few blocks are enough.
 package enum MemoryPool {
   private struct Block: @unchecked Sendable {  // Safe: no other code uses memory in the pool.
     let memory: UnsafeMutableRawPointer
@@ -31,6 +31,7 @@ package enum MemoryPool {
     return memory
   }
 
+  /// Takes back memory from `allocate(_:)`. If the pool is full, its oldest block is freed.
   package static func deallocate(_ memory: UnsafeMutableRawPointer, _ byteCount: Int) {
     guard byteCount >= minBytes else { return memory.deallocate() }
     let block = Block(memory: memory, byteCount: byteCount)

@@ -6,11 +6,11 @@ import CKernels
 /// With 4 bits, one large element would round all others of its block to zero. So the block is rotated first, by random
 /// signs and a Hadamard transform (Suresh et al., "Distributed Mean Estimation with Limited Communication", ICML 2017).
 ///
-/// Rounding is to the nearest, and has no memory. Error feedback and stochastic rounding would send small coordinates
+/// Rounding is to the nearest, and is stateless. Error feedback and stochastic rounding would send small coordinates
 /// in bursts, which robust rules remove as outliers.
 package struct Quantization: Hashable, Sendable {
   let bits: Int32
-  /// Seeds the signs.
+  /// The training step, which seeds the random signs of the rotation.
   let step: UInt64
   /// How many of the last elements stay floats.
   var exactCount: Int
@@ -56,6 +56,7 @@ extension Vector {
   /// This vector, or if it is quantized, a copy as floats.
   package var decoded: Vector { quantization == nil ? self : decoding(0..<count) }
 
+  /// A copy of the elements in `range`, as floats.
   func decoding(_ range: Range<Int>) -> Vector {
     Vector(uninitialized: range.count) { if let target = $0.baseAddress { decode(range, to: target) } }
   }

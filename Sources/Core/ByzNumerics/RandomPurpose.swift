@@ -1,4 +1,5 @@
-/// The first part of a generator's path, so that no two uses share numbers.
+/// The first element of a `SeededGenerator`'s path. Each use of random numbers has its own, so that their streams are
+/// independent. "Followed by" lists the rest of the path.
 package enum RandomPurpose {
   /// Mini-batches: followed by worker, step and draw.
   package static let batch: UInt64 = 1

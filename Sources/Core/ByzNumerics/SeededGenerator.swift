@@ -6,7 +6,7 @@
 package struct SeededGenerator: RandomNumberGenerator, Sendable {
   private var state: (UInt64, UInt64, UInt64, UInt64)
 
-  /// The generator for `path` and `seed`. Others are independent of it.
+  /// Makes the generator for `seed` and `path`. Different seeds or paths give independent streams.
   package init(seed: UInt64, path: [UInt64] = []) {
     var mixer = SplitMix64(state: seed)
     for part in path {
@@ -32,8 +32,8 @@ package struct SeededGenerator: RandomNumberGenerator, Sendable {
   /// A uniform multiple of 2^-24 from 0 ..< 1, which a `Float` represents exactly.
   package mutating func uniform() -> Float { Float(next() >> 40) * 0x1p-24 }
 
-  /// A uniform integer from 0 ..< `bound`, unlike `Int.random(in:using:)` the same in all versions of the standard
-  /// library.
+  /// A uniform integer from 0 ..< `bound`. Unlike `Int.random(in:using:)`, it does not depend on the version of the
+  /// standard library.
   package mutating func index(below bound: Int) -> Int {
     precondition(bound > 0, "there is no index below \(bound)")
     let bound = UInt64(bound)
@@ -50,8 +50,8 @@ package struct SeededGenerator: RandomNumberGenerator, Sendable {
   /// An approximately normal number with mean 0 and variance 1: the sum of twelve uniform numbers minus six
   /// (Irwin-Hall).
   ///
-  /// It never exceeds 6 in magnitude, which a normal number does once in 500 million draws. Logarithms would differ
-  /// between platforms in their last bit.
+  /// It never exceeds 6 in magnitude, which a normal number does once in 500 million draws. The usual exact methods
+  /// need logarithms, whose last bit differs between platforms.
   package mutating func normal() -> Float {
     var sum: Float = 0
     for _ in 0..<12 { sum += uniform() }

@@ -7,15 +7,18 @@ package final class SlotFile: Sendable {
   /// The file for new vectors of this process that have its length; nil if no other process needs them.
   package static let shared = Mutex<SlotFile?>(nil)
 
+  /// The number of elements of each vector.
   package let count: Int
 
   private let descriptor: Int32
   private let slots = Mutex(Slots())
 
   private struct Slots {
-    var made = 0
-    /// Unused slots: those that keep their memory, and those that returned it.
+    /// The number of slots in the file, used or not.
+    var totalCount = 0
+    /// Free slots that still have their pages.
     var warm: [Slot] = []
+    /// Free slots whose pages were returned to the kernel.
     var cold: [Slot] = []
   }
 
@@ -61,11 +64,11 @@ package final class SlotFile: Sendable {
   func allocate() -> Lease? {
     slots.withLock { slots in
       if let slot = slots.warm.popLast() ?? slots.cold.popLast() { return Lease(slot, in: self) }
-      let offset = slots.made * byteCount
+      let offset = slots.totalCount * byteCount
       guard ftruncate(descriptor, offset + byteCount) == 0,
         let base = mmap(nil, byteCount, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, offset), base != MAP_FAILED
       else { return nil }
-      slots.made += 1
+      slots.totalCount += 1
       return Lease(Slot(offset: offset, base: base), in: self)
     }
   }

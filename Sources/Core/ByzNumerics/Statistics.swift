@@ -5,7 +5,7 @@ package func median(of values: [Double]) -> Double? {
   return sorted.isEmpty ? nil : sorted[(sorted.count - 1) / 2] / 2 + sorted[sorted.count / 2] / 2
 }
 
-/// Nil if there are no `values`.
+/// The arithmetic mean of `values`; nil if there are none.
 package func mean(of values: [Double]) -> Double? {
   values.isEmpty ? nil : values.reduce(0, +) / Double(values.count)
 }

@@ -1,13 +1,14 @@
 import CKernels
 
 extension Vector {
-  /// Whether no element is a NaN or an infinity. Computed once.
+  /// Whether no element is a NaN or an infinity. It takes O(d) time at first, and is then cached.
   public var isFinite: Bool {
     let known = finiteness.load(ordering: .relaxed)
     return known == 0 ? scan { _ in } : known == 1
   }
 
-  /// Passes `storedBytes` to `body` in pieces, and returns `isFinite`. That costs little while a piece is in the cache.
+  /// Passes `storedBytes` to `body` in pieces of 64 KiB, and returns `isFinite`. The check is cheap here, since `body`
+  /// has just loaded the piece into the CPU cache.
   @discardableResult package func scan(_ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
     let length = 1 << 16
     var isFinite = quantization.map(isFinite(as:)) ?? true
@@ -22,7 +23,9 @@ extension Vector {
     return isFinite
   }
 
-  /// The Euclidean norm, summed in f64 so that finite elements never overflow. Computed once.
+  /// The Euclidean norm. It takes O(d) time at first, and is then cached.
+  ///
+  /// The squares are summed in double precision, so the norm is finite whenever all elements are.
   public var norm: Double {
     let known = normBits.load(ordering: .relaxed)
     if known != Self.unknownNorm { return Double(bitPattern: known) }
@@ -32,7 +35,9 @@ extension Vector {
     return norm
   }
 
-  /// The Euclidean distance to `other`, computed in f64.
+  /// The Euclidean distance to `other`. The squares are summed in double precision.
+  ///
+  /// - Precondition: both vectors have the same length.
   public func distance(to other: Vector) -> Double { norm(adding: 0, times: nil, subtracting: other) }
 
   /// The norm of `self + factor * second - third`, without storing that vector. Vectors that are nil are left out.
@@ -56,16 +61,16 @@ extension Vector {
 
   /// A random projection onto eight numbers: sums of the elements with random signs from `seed`.
   ///
-  /// The squared distance of two projections has the mean of the vectors' squared distance, and half of that as
-  /// standard deviation (Alon, Matias and Szegedy, "The Space Complexity of Approximating the Frequency Moments", STOC
-  /// 1996).
+  /// The squared distance between two projections is an unbiased estimate of that between their vectors. If these
+  /// differ evenly in many elements, its standard deviation is about half of the true value (Alon, Matias and Szegedy,
+  /// "The Space Complexity of Approximating the Frequency Moments", STOC 1996).
   package func projection(seed: UInt64) -> [Float] {
     var sums = [Double](repeating: 0, count: Self.projectionCount)
     decoded.withUnsafeBufferPointer { byz_project(byz_best_instructions(), $0.baseAddress, $0.count, seed, &sums) }
     return sums.map { Float($0) }
   }
 
-  /// `factor * self`.
+  /// Returns a new vector with the elements `factor * self[i]`, computed in single precision.
   public func scaled(by factor: Float) -> Vector {
     Vector(uninitialized: count) { result in
       decoded.withUnsafeBufferPointer { elements in
@@ -74,7 +79,9 @@ extension Vector {
     }
   }
 
-  /// `self + factor * other`.
+  /// Returns a new vector with the elements `self[i] + factor * other[i]`, computed in single precision.
+  ///
+  /// - Precondition: both vectors have the same length.
   public func adding(_ factor: Float, times other: Vector) -> Vector { scaled(by: 1, adding: factor, times: other) }
 
   /// `ownFactor * self + factor * other`.
@@ -84,7 +91,8 @@ extension Vector {
 }
 
 extension Vector {
-  /// The elements in `range`. They are copied only if the vector is quantized, and they are not all of its blocks.
+  /// The elements in `range`, in shared memory if possible. A part of a quantized vector is a decoded copy, unless it
+  /// is the whole vector or exactly its quantized blocks.
   package func part(_ range: Range<Int>) -> Vector {
     precondition(range.lowerBound >= 0 && range.upperBound <= count, "\(range) is not a part of \(count) elements")
     guard range.count < count else { return self }
@@ -96,11 +104,11 @@ extension Vector {
     return Vector(at: base, count: range.count, quantization: format, owner: self)
   }
 
-  /// All elements but the last `length`, without a copy: the trained parameters, if the others are a model's
-  /// statistics.
+  /// The `part(_:)` without the last `length` elements. It separates a model's trained parameters from the statistics
+  /// that follow them.
   package func dropLast(_ length: Int) -> Vector { part(0..<count - length) }
 
-  /// The last `length` elements, without a copy.
+  /// The `part(_:)` with the last `length` elements.
   package func suffix(_ length: Int) -> Vector { part(count - length..<count) }
 
   /// This vector, followed by the last `length` elements of `other`. If `length` is 0, nothing is copied.

@@ -1,24 +1,37 @@
+// ByzNumerics has the vectors that hold models and updates, and the seeded random numbers of a run.
+//
+// `Vector` is a flat array of 32-bit floats, or of 8-bit or 4-bit integers in the format `Quantization`.
+// `ParameterShape` describes a tensor in it. Its memory comes from `MemoryPool`, unless it is shared with other
+// processes or may go to disk: see `SlotFile`, `VectorStore` and `VectorFile`. `SeededGenerator` makes random numbers.
+//
+// Invariants:
+// - A vector never changes once it is shared. So threads read it without locks, and it can cache its norm and hash.
+// - A vector may contain NaNs and infinities. Code that needs finite elements checks `isFinite`.
+// - A generator's numbers depend only on its seed and its path, which names their use: see `RandomPurpose`.
+
 import Glibc
 import Synchronization
 
-/// An immutable vector of 32-bit floats, shared by reference.
+/// An immutable vector of 32-bit floats, such as the parameters of a model or a worker's update.
 ///
-/// Its memory is its own, aligned to 64 bytes, or borrowed from an owner that it retains, such as a received message.
-/// So retained steps, outgoing messages and aggregations use one vector without copies.
+/// Vectors are shared by reference, so messages and aggregations use the same memory without copying it. A vector
+/// either owns its memory, aligned to 64 bytes, or borrows it from an object that it retains, such as a received
+/// message or a mapped file.
 ///
-/// A quantized vector keeps the bytes in which it travels. These are what nodes hash, sign, keep and forward. In a
-/// process with a `VectorStore`, a large vector is a file.
+/// In a run with 8-bit or 4-bit precision, a vector can be *quantized*. It then stores the compressed bytes that nodes
+/// send, hash and sign, and decodes them when you read its elements.
 public final class Vector: @unchecked Sendable {  // Safe: the memory never changes once it is shared.
   /// The number of elements, d.
   public let count: Int
 
+  /// The address of the first of `storedBytes`.
   let base: UnsafeRawPointer
   /// Nil if the elements are stored as floats.
   package let quantization: Quantization?
-  /// Nil if the vector owns its memory.
+  /// The object that keeps borrowed memory alive; nil if the vector owns its memory.
   private let owner: AnyObject?
-  /// For code that needs all elements of a quantized vector at once.
-  private let decoding = Mutex<Vector?>(nil)
+  /// The decoded copy of a quantized vector; nil until `withUnsafeBufferPointer(_:)` needs it.
+  private let decodedCache = Mutex<Vector?>(nil)
   /// 1 if all elements are finite, 2 if not, 0 if not computed yet.
   let finiteness = Atomic<UInt8>(0)
   /// The bits of the norm; `unknownNorm` if not computed yet.
@@ -53,7 +66,9 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
     self.init(at: base, count: count, owner: owner)
   }
 
-  /// - Parameter owner: keeps the memory alive; nil to take over memory of the `MemoryPool`.
+  /// Wraps existing memory without copying it.
+  ///
+  /// - Parameter owner: keeps the memory alive; nil to take ownership of memory from `MemoryPool`.
   package init(at base: UnsafeRawPointer, count: Int, quantization: Quantization? = nil, owner: AnyObject?) {
     self.count = count
     self.base = base
@@ -61,10 +76,14 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
     self.owner = owner
   }
 
+  /// Makes a vector with a copy of `elements`, which may be empty or contain NaNs and infinities.
   public convenience init(_ elements: some Collection<Float>) {
     self.init(uninitialized: elements.count) { _ = $0.update(fromContentsOf: elements) }
   }
 
+  /// Makes a vector of `count` copies of `element`.
+  ///
+  /// - Precondition: `count` is not negative.
   public convenience init(repeating element: Float, count: Int) {
     self.init(uninitialized: count) { $0.initialize(repeating: element) }
   }
@@ -77,13 +96,16 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
     UnsafeRawBufferPointer(start: base, count: quantization?.byteCount(elements: count) ?? 4 * count)
   }
 
-  /// The file that has exactly `storedBytes`; nil if there is none.
+  /// The file that holds this vector; nil if it is not in a `VectorFile`, or is only a part of one.
   package var file: VectorFile? { (owner as? VectorFile).flatMap { $0.bytes.count == storedBytes.count ? $0 : nil } }
 
   deinit {
     if owner == nil { MemoryPool.deallocate(UnsafeMutableRawPointer(mutating: base), storedBytes.count) }
   }
 
+  /// The element at `index`. To read many elements, `withUnsafeBufferPointer(_:)` is faster.
+  ///
+  /// - Precondition: `index` is in `0..<count`.
   public subscript(index: Int) -> Float {
     precondition(index >= 0 && index < count, "index \(index) outside a vector of \(count) elements")
     if quantization == nil { return base.load(fromByteOffset: 4 * index, as: Float.self) }
@@ -92,7 +114,8 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
     return element
   }
 
-  /// A copy, for tests and small vectors.
+  /// A new array with all d elements. Each access copies them, so prefer `withUnsafeBufferPointer(_:)` for a large
+  /// vector.
   public var elements: [Float] { withUnsafeBufferPointer(Array.init) }
 
   /// A number that no other vector of this process has, and that changes if the vector is overwritten. A cache can
@@ -103,17 +126,23 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
     return isNew ? new : known
   }
 
-  /// Gives `body` access to the elements. A quantized vector keeps a decoded copy from then on, which
-  /// `withElements(of:in:_:)` and `decoded` avoid.
+  /// Calls `body` with a buffer of all d elements, and returns its result.
+  ///
+  /// A quantized vector is decoded in the first call, and keeps that copy of 4d bytes for the rest of its life. Other
+  /// vectors are not copied.
+  ///
+  /// - Parameter body: reads the buffer, which is valid only during the call.
+  /// - Returns: the result of `body`.
+  /// - Throws: any error that `body` throws.
   public func withUnsafeBufferPointer<Result>(
     _ body: (UnsafeBufferPointer<Float>) throws -> Result
   ) rethrows -> Result {
-    let start = (quantization == nil ? base : keptDecoding.base).assumingMemoryBound(to: Float.self)
+    let start = (quantization == nil ? base : retainedDecodedCopy.base).assumingMemoryBound(to: Float.self)
     return try withExtendedLifetime(self) { try body(UnsafeBufferPointer(start: start, count: count)) }
   }
 
-  private var keptDecoding: Vector {
-    decoding.withLock { known in
+  private var retainedDecodedCopy: Vector {
+    decodedCache.withLock { known in
       let vector = known ?? decoded
       known = vector
       return vector
@@ -135,21 +164,25 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   }
 }
 
-/// A variable and not an assertion, because the tests run the release build.
+/// Whether new vectors start as NaNs, which reveal unwritten elements. An environment variable controls this instead of
+/// the build configuration, because the tests run the release build.
 private let fillsWithNaNs = getenv("BYZSGD_FILL_WITH_NANS") != nil
 
 extension Vector: Hashable {
-  /// Compares formats and bits: 0 and -0 differ, equal NaNs do not.
+  /// Whether both vectors have the same length, quantization and bits. Unlike with `Float`, 0 differs from -0, and a
+  /// NaN equals a NaN with the same bits.
   public static func == (left: Vector, right: Vector) -> Bool {
     if left === right { return true }
     guard left.count == right.count, left.quantization == right.quantization else { return false }
     return memcmp(left.base, right.base, left.storedBytes.count) == 0
   }
 
+  /// Feeds all stored bytes into `hasher`, in O(d) time.
   public func hash(into hasher: inout Hasher) { hasher.combine(bytes: storedBytes) }
 }
 
 extension Vector: CustomStringConvertible {
+  /// The first four elements, and the length if there are more: `[1.0, 2.0, 3.0, 4.0, ... 10 elements]`.
   public var description: String {
     let shown = (0..<min(4, count)).map { "\(self[$0])" }.joined(separator: ", ")
     return count > 4 ? "[\(shown), ... \(count) elements]" : "[\(shown)]"

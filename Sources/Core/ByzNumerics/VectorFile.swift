@@ -1,13 +1,16 @@
 import Glibc
 
-/// A mapped file without a name, with one vector as it travels, and then a random serial number.
+/// An unnamed, memory-mapped file that holds the stored bytes of one vector, followed by a random serial number.
 ///
-/// It does not change while a process has it. So a node, its links and its Python can use it at the same time.
+/// The contents do not change while the vector is in use. So a node, its links and its Python process can read it at
+/// the same time.
 ///
-/// A file on the disk disappears with the last of them. A file in memory is lent again and again. Each loan is an open
-/// file description with a shared lock, which the kernel releases with its last descriptor and mapping, in whichever
-/// process these are and however that ends. For Python and peers, the file is opened anew, without a lock: a node
-/// keeps the loan until Python has answered, and peers check the serial number after they have copied the vector.
+/// A file on disk disappears when the last process closes it. A file in memory is reused for one vector after another,
+/// and each use is a *loan*: an open file description with a shared `flock`. The kernel releases the lock with the
+/// loan's last descriptor and mapping, even if their process crashes.
+///
+/// Python and peers open the file anew, and take no lock. That is safe because a node keeps the loan until Python has
+/// answered, and peers check the serial number after they have copied the vector.
 package final class VectorFile: @unchecked Sendable {  // Safe: written only before it is shared.
   package let descriptor: Int32
   /// The vector, without the serial number.
@@ -77,7 +80,8 @@ extension VectorFile {
     return false
   }
 
-  /// The same storage for another vector; nil if this host cannot open or lock it.
+  /// Starts a loan, with a new serial number, so that another vector can reuse this file; nil if it cannot be opened,
+  /// locked or written.
   ///
   /// - Precondition: the file is not lent.
   func lend() -> VectorFile? {

@@ -7,11 +7,11 @@ import Synchronization
 /// there is room, but it also writes nearly all of them to the device.
 package final class VectorStore: Sendable {
   package struct Settings: Codable, Equatable, Sendable {
-    /// Where the vectors beyond the budget are.
+    /// The directory for the vectors that exceed the memory budget.
     package var directory: String
     /// The space in bytes that stays free there, so that a node can still write its checkpoint and its summary.
     package var headroom = 0
-    /// The budget in bytes.
+    /// The memory budget: the maximum total size of the vectors in memory files, in bytes.
     package var memoryBytes = 0
     /// Whether the budget is too small for all vectors, so that `Vector.spilled` moves vectors to the disk.
     package var spillsVectors = false
@@ -42,6 +42,7 @@ package final class VectorStore: Sendable {
   }
 
   private static let shared = Mutex<VectorStore?>(nil)
+  /// Whether `shared` has a store. It lets a process without one skip the lock.
   private static let isSet = Atomic(false)
 
   /// Smaller vectors are always in ordinary memory.
@@ -62,7 +63,8 @@ package final class VectorStore: Sendable {
     self.memory = memory
   }
 
-  /// Why a file could not be made; nil if all could. The process should then end, since its vectors go to memory.
+  /// The first reason why a file could not be made; nil if there is none. After a failure, the process should exit,
+  /// since vectors fall back to ordinary memory, which the budget does not limit.
   package var failure: String? { firstFailure.withLock { $0 } }
 
   /// A file with reserved space; nil if the vector is small, or after setting `failure`.
@@ -76,7 +78,8 @@ package final class VectorStore: Sendable {
     return borrowMemory(byteCount: byteCount) ?? makeFileOnDisk(byteCount: byteCount)
   }
 
-  /// `vector`, or a copy on the disk if it would keep the budget from other vectors.
+  /// A copy of `vector` on disk, if it occupies the memory budget and `Settings.spillsVectors` is set; otherwise
+  /// `vector` itself.
   func spilled(_ vector: Vector) -> Vector {
     guard settings.spillsVectors, let file = vector.file, buffers.withLock({ $0.contains(where: file.isLoan) }),
       let copy = makeFileOnDisk(byteCount: file.bytes.count), let base = copy.bytes.baseAddress
@@ -92,11 +95,12 @@ package final class VectorStore: Sendable {
     return Vector(at: base, count: count, owner: file)
   }
 
+  /// A loan of an idle or new memory file; nil if the budget has no room, or a system call fails.
   private func borrowMemory(byteCount: Int) -> VectorFile? {
     guard let memory, byteCount <= settings.memoryBytes else { return nil }
     return buffers.withLock { buffers in
       if let idle = buffers.first(where: { $0.bytes.count == byteCount && !$0.isLent }) { return idle.lend() }
-      // Idle buffers have the size of the other precision.
+      // Any idle buffers have the wrong size. Frees them until a new one fits into the budget.
       while buffers.reduce(byteCount, { $0 + $1.bytes.count }) > settings.memoryBytes {
         guard let idle = buffers.firstIndex(where: { !$0.isLent }) else { return nil }
         buffers.remove(at: idle)
@@ -110,7 +114,8 @@ package final class VectorStore: Sendable {
     }
   }
 
-  /// True if it is unknown: making the file then fails with a better reason.
+  /// Whether `byteCount` bytes and the headroom fit on the disk. True if the free space is unknown, since making the
+  /// file then fails with a more useful error.
   private func hasDiskSpace(for byteCount: Int) -> Bool {
     var space = statvfs()
     guard statvfs(settings.directory, &space) == 0 else { return true }
@@ -126,7 +131,8 @@ package final class VectorStore: Sendable {
     return descriptor
   }
 
-  /// These files are not reused: deleting one cancels the writes that the kernel has not done yet.
+  /// A new file on disk; nil after setting `failure`. These files are not reused, since deleting one cancels the
+  /// kernel's pending writes.
   private func makeFileOnDisk(byteCount: Int) -> VectorFile? {
     guard hasDiskSpace(for: byteCount) else { return fail(ENOSPC, byteCount) }
     let descriptor = openOnDisk()

@@ -1,5 +1,6 @@
 /// Comma-separated values (RFC 4180), with lines that end in a line feed alone.
 package enum CSV {
+  /// Formats `rows`, and ends each with a line feed.
   package static func text(_ rows: [[String]]) -> String {
     rows.map { row in row.map(field).joined(separator: ",") + "\n" }.joined()
   }
@@ -10,16 +11,16 @@ package enum CSV {
     var row: [String] = []
     var field: String.UnicodeScalarView = .init()
     var isQuoted = false
-    var isQuoteBefore = false
+    var followsClosingQuote = false
     for scalar in text.unicodeScalars {
-      // A quote in quotes ends them, unless another follows.
+      // In a quoted field, two quotes stand for one, and a single quote ends the quoting.
       if scalar == "\"" {
-        if isQuoteBefore { field.append(scalar) }
-        isQuoteBefore = isQuoted
+        if followsClosingQuote { field.append(scalar) }
+        followsClosingQuote = isQuoted
         isQuoted.toggle()
         continue
       }
-      isQuoteBefore = false
+      followsClosingQuote = false
       switch scalar {
       case "," where !isQuoted:
         row.append(String(field))

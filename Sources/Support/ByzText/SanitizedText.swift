@@ -2,6 +2,7 @@ extension String {
   /// Untrusted text for a terminal: one line of bounded length, without control characters or changes of direction.
   package var sanitized: String { sanitized(atMost: 400) }
 
+  /// The first `limit` Unicode scalars, followed by `...` if there are more. U+FFFD replaces unprintable ones.
   package func sanitized(atMost limit: Int) -> String {
     let clipped = unicodeScalars.prefix(limit)
     let visible = clipped.map { scalar -> Unicode.Scalar in
@@ -22,5 +23,6 @@ extension String {
     return "'\(escaped.joined())'"
   }
 
+  /// A short, sanitized excerpt of untrusted text, for quoting in a message.
   package func shown(atMost limit: Int = 60) -> String { sanitized(atMost: limit) }
 }

@@ -5,7 +5,10 @@ package func byteSize(_ bytes: Double) -> String {
   return "\(short(bytes / unit)) \(name)"
 }
 
-/// Rounds to three digits, but never before the point; small values to two.
+/// Formats a number with about three significant digits: no decimals from 100 on, up to one from 10, two from 0.1, and
+/// four below that.
+///
+/// - Precondition: the magnitude of `value` fits into an `Int`.
 package func short(_ value: Double, _ rule: FloatingPointRoundingRule = .toNearestOrAwayFromZero) -> String {
   let digits = value >= 100 ? 1.0 : value >= 10 ? 10 : value >= 0.1 ? 100 : 10_000
   let rounded = (value * digits).rounded(rule) / digits

@@ -1,9 +1,23 @@
-/// A fault or an aggregation rule with its parameters: `reversed:scale=10`.
+// ByzText has the text utilities that the other modules share.
+//
+// `Specification` names a fault or an aggregation rule with its parameters, and `Parameter` declares their valid
+// values. `Vocabulary` and `NearestName` suggest a replacement for an unknown name. `TextTable` and `CSV` format
+// tables. Extensions of `String` wrap, quote and sanitize text, and take paths apart.
+//
+// Invariants:
+// - The module does no I/O, and depends on no other module of the package. Its only global state is `executableName`.
+// - Quoting, sanitizing and splitting a path work on bytes or Unicode scalars. In a `Character`, an attacker could hide
+//   a quote or a slash by adding a combining mark.
+
+/// The name of a fault, an aggregation rule or a pre-aggregation, with values for its parameters. As text, it looks
+/// like `reversed:scale=10`.
 public struct Specification: Hashable, Sendable {
+  /// The name as a topology spells it, such as `reversed` or `multi-krum`.
   public let name: String
-  /// The given parameters, by name.
+  /// The parameters' values by name. Optional parameters may be missing.
   public let parameters: [String: Double]
 
+  /// Makes a specification without checking that the name and the parameters exist, or that the values are valid.
   public init(name: String, parameters: [String: Double] = [:]) {
     self.name = name
     self.parameters = parameters
@@ -11,21 +25,27 @@ public struct Specification: Hashable, Sendable {
 }
 
 extension Specification: CustomStringConvertible {
+  /// The name, followed by any parameters in alphabetical order: `centered-clipping:iterations=3,radius=0.5`.
   public var description: String {
-    let shown = parameters.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value.asParameter)" }
+    let shown = parameters.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value.parameterText)" }
     return shown.isEmpty ? name : "\(name):\(shown.joined(separator: ","))"
   }
 }
 
-/// A numeric parameter of a fault or an aggregation rule.
+/// The declaration of a numeric parameter of a fault, an aggregation rule or a pre-aggregation: its meaning, its
+/// default and its valid values.
 public struct Parameter: Sendable {
+  /// The parameter's key in a specification, such as `scale` in `reversed:scale=10`.
   public let name: String
   /// The default; nil if the value is required, or depends on other numbers, as `explanation` says.
   public let defaultValue: Double?
+  /// Whether a specification without this parameter is invalid.
   public let isRequired: Bool
+  /// What the value means, as a phrase for help and error messages, such as "the maximum norm".
   public let explanation: String
-  /// The valid values.
+  /// The valid values, including both bounds. A value must also be finite.
   public let range: ClosedRange<Double>
+  /// Whether the value must be a whole number that fits into an `Int`.
   public let isInteger: Bool
 
   /// An optional parameter, unless `isRequired`.
@@ -43,7 +63,7 @@ public struct Parameter: Sendable {
   }
 
   /// `defaultValue` as text.
-  package var defaultText: String? { defaultValue?.asParameter }
+  package var defaultText: String? { defaultValue?.parameterText }
 }
 
 extension [Parameter] {
@@ -77,17 +97,18 @@ extension Parameter {
   fileprivate func violation(of value: Double, for owner: String) -> String? {
     guard value.isFinite, !isInteger || Int(exactly: value) != nil else {
       let wanted = isInteger ? "an integer" : "a finite number"
-      return "'\(name)' of '\(owner)' must be \(wanted), not \(value.asParameter)"
+      return "'\(name)' of '\(owner)' must be \(wanted), not \(value.parameterText)"
     }
     guard range.contains(value) else {
-      let low = range.lowerBound.asParameter
-      let high = range.upperBound.asParameter
-      return "'\(name)' of '\(owner)' must be from \(low) to \(high), not \(value.asParameter)"
+      let low = range.lowerBound.parameterText
+      let high = range.upperBound.parameterText
+      return "'\(name)' of '\(owner)' must be from \(low) to \(high), not \(value.parameterText)"
     }
     return nil
   }
 }
 
 extension Double {
-  fileprivate var asParameter: String { Int(exactly: self).map { "\($0)" } ?? "\(self)" }
+  /// This number as text, without `.0` if it is an integer.
+  fileprivate var parameterText: String { Int(exactly: self).map { "\($0)" } ?? "\(self)" }
 }

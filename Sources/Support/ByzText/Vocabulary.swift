@@ -1,9 +1,9 @@
-/// A kind of names that users type, and what to tell a user whose name does not exist.
+/// A category of names that users type, such as commands or rules. It gives advice when a name does not exist.
 package enum Vocabulary: String {
   case command, field, rule, fault, attack, partition
   case preAggregation = "pre-aggregation"
 
-  /// The names of earlier versions, and what to do instead. Fields have their whole paths.
+  /// Advice for each name that only earlier versions had. The key of a field is its full path.
   private var retired: [String: String] {
     switch self {
     case .command:
@@ -26,7 +26,7 @@ package enum Vocabulary: String {
     }
   }
 
-  /// What other tools call our names.
+  /// Maps the names that other tools use to ours.
   private var synonyms: [String: String] {
     switch self {
     case .command:
@@ -74,9 +74,9 @@ package enum Vocabulary: String {
       ?? NearestName.nearest(to: synonyms[name.lowercased()] ?? name, among: known).map { "did you mean '\($0)'?" }
   }
 
-  /// For example `there is no rule 'medain'; did you mean 'median'?`.
+  /// The error message for an unknown name, such as `there is no rule 'medain'; did you mean 'median'?`.
   ///
-  /// - Parameter fallback: what to say if there is no advice; by default all of `known`.
+  /// - Parameter fallback: what to say if there is no advice; by default a list of `known`.
   package func problem(withUnknown name: String, among known: [String], otherwise fallback: String? = nil) -> String {
     let advice = advice(about: name, among: known) ?? fallback ?? "there are: \(known.joined(separator: ", "))"
     return "there is no \(rawValue) '\(name)'; \(advice)"

@@ -4,9 +4,10 @@ import Glibc
 
 /// Divides the coordinates of long vectors into chunks for several threads.
 enum CoordinateChunks {
-  /// The coordinates in a chunk: 64 kB of a vector, which fits into a cache and justifies a thread.
+  /// The number of coordinates in a chunk. These 64 KiB fit into the CPU cache, and are enough work for a thread.
   static let length = 16_384
 
+  /// The number of chunks in a vector of `length` elements.
   static func count(of length: Int) -> Int { (length + Self.length - 1) / Self.length }
 
   /// Calls `body` with the index and the coordinates of every chunk, on up to `threads` threads.

@@ -23,7 +23,7 @@ package final class DistanceCache: Sendable {
 
   package init() {}
 
-  /// Returns ``DistanceMatrix/init(squaredBetween:threads:)``. It computes only the distances that are missing in the
+  /// Returns `DistanceMatrix.init(squaredBetween:threads:)`. It computes only the distances that are missing in the
   /// remembered matrix with most of `inputs`.
   package func squaredDistances(between inputs: [Vector], threads: Int = 1) -> DistanceMatrix {
     guard commonLength(of: inputs) >= Self.minLength else {

@@ -58,14 +58,15 @@ extension DistanceMatrix {
   /// Above this share of the squared norms, the Gram form keeps about nine digits of a squared distance.
   private static let minGramShare = 1e-6
 
+  /// For pairs of vectors, the sum of `term` over all coordinates, as an n x n matrix in row-major order.
   private static func sums(of term: byz_pair_term, between vectors: [Vector], fromFirst wanted: Int, threads: Int)
     -> [Double]
   {
     let count = vectors.count
     return CoordinateChunks.sums(over: vectors, count: count * count, threads: threads) { rows, length, sums in
       let size = count * byz_distance_block * MemoryLayout<Double>.stride
-      withUnsafeTemporaryAllocation(byteCount: size, alignment: 64) { room in
-        let blocks = room.baseAddress?.assumingMemoryBound(to: Double.self)
+      withUnsafeTemporaryAllocation(byteCount: size, alignment: 64) { scratch in
+        let blocks = scratch.baseAddress?.assumingMemoryBound(to: Double.self)
         byz_pair_sums(byz_best_instructions(), term, rows, count, wanted, length, blocks, sums)
       }
     }

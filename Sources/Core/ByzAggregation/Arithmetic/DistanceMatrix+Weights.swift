@@ -1,9 +1,9 @@
 extension DistanceMatrix {
-  /// The rounds of each part of ``guardWeights(tolerating:)``. In the first, the center's distance from n - f close
-  /// points shrinks quadratically, so that these rounds leave nothing of a point at the largest float.
+  /// The number of iterations in each of the two phases of `guardWeights(tolerating:)`. In the first phase, the center
+  /// converges quadratically to n - f close points, so this removes the pull even of a point at the largest float.
   private static let rounds = 10
-  /// The factor of the similarities in ``guardWeights(tolerating:)``. With 1, k copies would count as one point.
-  private static let crowding = 2.0
+  /// The factor of the similarities in `guardWeights(tolerating:)`. With 1, k copies would count as one point.
+  private static let similarityPenalty = 2.0
 
   /// A weight for each point, which is low if it is far from the others, or deviates in the same direction as another.
   /// The largest weight is 1.
@@ -20,7 +20,7 @@ extension DistanceMatrix {
   /// r is at most the distance of an honest point. In many dimensions, honest points deviate in nearly orthogonal
   /// directions, so attackers lose weight unless they do so, too. Then their mean is only r / sqrt(f) from c.
   ///
-  /// - Parameter f: less than ``count``.
+  /// - Parameter f: less than `count`.
   /// - Complexity: O(n^2).
   package func guardWeights(tolerating f: Int) -> [Double] {
     var weights = [Double](repeating: 1, count: count)
@@ -37,7 +37,7 @@ extension DistanceMatrix {
           let theirs = max(limit, squares[other])
           if product > 0 { similarity += (limit / theirs) * min(1, (product / own) * (product / theirs)) }
         }
-        weights[point] = (limit / own) / (1 + Self.crowding * similarity)
+        weights[point] = (limit / own) / (1 + Self.similarityPenalty * similarity)
       }
     }
     let largest = weights.reduce(0, max)

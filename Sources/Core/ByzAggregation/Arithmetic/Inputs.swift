@@ -1,5 +1,6 @@
 import ByzNumerics
 
+/// The number of elements of each input. Traps if there are no inputs, or if their lengths differ.
 func commonLength(of inputs: [Vector]) -> Int {
   precondition(!inputs.isEmpty, "an aggregation needs an input")
   let length = inputs[0].count

@@ -15,16 +15,16 @@ struct SelectionNetwork: Sendable {
   /// comparator or the caller. At least one is.
   let comparators: [byz_comparator]
   /// The number of comparators before the first one with an unread value.
-  private let leadingComplete: Int
+  private let fullyReadPrefixCount: Int
 
   /// The network after which every position in `ranks` holds the value of that rank, from 0.
   ///
   /// - Parameters:
   ///   - count: the number of values.
   ///   - ranks: if nil, there are no comparators, only scratch memory for `count` vectors.
-  ///   - presorted: a power of two. Groups of so many values must be sorted already: for 4, the values 0 to 3, 4 to 7
+  ///   - presorted: a power of two. Groups of this size must be sorted already: for 4, the values 0 to 3, 4 to 7
   ///     and so on.
-  ///   - repeated: how many of the last values are equal, see ``arranged(_:)``. If there are any, the number of values
+  ///   - repeated: how many of the last values are equal, see `arranged(_:)`. If there are any, the number of values
   ///     before them must be a multiple of `presorted`.
   init(count: Int, ranks: ClosedRange<Int>?, presorted: Int = Self.presorted, repeated: Int = 0) {
     self.count = count
@@ -43,13 +43,14 @@ struct SelectionNetwork: Sendable {
       kept.reverse()
     }
     comparators = kept
-    leadingComplete = kept.firstIndex { !$0.is_low_read || !$0.is_high_read } ?? kept.count
+    fullyReadPrefixCount = kept.firstIndex { !$0.is_low_read || !$0.is_high_read } ?? kept.count
   }
 
   /// Calls `body` with the network and scratch memory for a block of each vector.
   func withNetwork(_ body: (byz_network, UnsafeMutableRawPointer?) -> Void) {
     comparators.withUnsafeBufferPointer { comparators in
-      let network = byz_network(comparators: comparators.baseAddress, whole: leadingComplete, count: comparators.count)
+      let network = byz_network(
+        comparators: comparators.baseAddress, whole: fullyReadPrefixCount, count: comparators.count)
       let blocks = (count + 3) / 4 * 4
       withUnsafeTemporaryAllocation(byteCount: blocks * byz_network_block, alignment: 64) {
         body(network, $0.baseAddress)

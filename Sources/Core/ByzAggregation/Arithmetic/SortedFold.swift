@@ -10,14 +10,17 @@ extension SelectionNetwork {
   }
 }
 
-/// The `fold` of `inputs`: for each coordinate, a mean of values that are chosen by their order. `dropped` values are
-/// dropped at one or both ends. Up to `threads` threads compute it.
+/// Sorts the values of each coordinate, and averages those that `fold` chooses, on up to `threads` threads.
+///
+/// - `.middle` drops `dropped` values at each end, which gives the trimmed mean.
+/// - `.around_median` drops the `dropped` values furthest from the median.
+/// - `.around_middle` drops the `dropped` values furthest from the trimmed mean.
 func sortedFold(_ fold: byz_fold, dropping dropped: Int, of inputs: [Vector], threads: Int) -> Vector {
   let (inputs, repeated) = SelectionNetwork.arranged(inputs)
   let network = SelectionNetwork(for: fold, dropping: dropped, of: inputs.count, repeated: repeated)
   return coordinatewise(inputs, threads: threads) { rows, length, result in
-    network.withNetwork { network, room in
-      byz_fold_sorted(byz_best_instructions(), fold, dropped, network, rows, rows.count, length, room, result)
+    network.withNetwork { network, scratch in
+      byz_fold_sorted(byz_best_instructions(), fold, dropped, network, rows, rows.count, length, scratch, result)
     }
   }
 }

@@ -118,6 +118,7 @@ struct TridiagonalMatrix {
     }
   }
 
+  /// One implicit QR step on the rows and columns from `first` through `last`.
   private mutating func step(_ first: Int, _ last: Int, _ onRotation: (Int, Double, Double) -> Void) {
     let half = (diagonal[last - 1] - diagonal[last]) / 2
     let corner = offDiagonal[last - 1]

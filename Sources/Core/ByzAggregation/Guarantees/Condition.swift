@@ -1,5 +1,5 @@
 /// Why n = `count` violates n >= `factor` f + `more`, as a sentence about `name`; nil if it does not.
-func conditionViolation(of name: String, inputs count: Int, tolerating f: Int, factor: Int, more: Int) -> String? {
+func conditionViolation(of name: String, inputs count: Int, tolerating f: Int, factor: Int, plus more: Int) -> String? {
   if f < 0 { return "\(name) needs f >= 0, but f = \(f)." }
   if count < more { return "\(name) needs n >= \(more), but n = \(count)." }
   // Without the product, which could overflow.
@@ -13,9 +13,10 @@ extension PreAggregation {
 
   /// By default, a pre-aggregation needs n >= 2f + 1: a majority of honest inputs.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
-    conditionViolation(of: specification.name, inputs: count, tolerating: f, factor: 2, more: 1)
+    conditionViolation(of: specification.name, inputs: count, tolerating: f, factor: 2, plus: 1)
   }
 
+  /// Checks n >= 1, and returns the reason if that fails.
   func emptinessViolation(inputs count: Int) -> String? {
     count >= 1 ? nil : "\(specification.name) needs n >= 1, but n = \(count)."
   }

@@ -1,6 +1,9 @@
-/// The proven bounds of an aggregation rule for given numbers of inputs, Byzantine inputs and elements.
+/// Proven bounds on how far Byzantine inputs can move a rule's result from the mean of the honest inputs, in one
+/// aggregation.
 ///
-/// Smaller coefficients are better. A coefficient is nil if none is proven; possibly none exists.
+/// The bounds hold for given numbers of inputs (n), Byzantine inputs (f) and elements. In their definitions, F is the
+/// rule, x_i are its inputs, and |.| is the Euclidean norm. The coefficients have no unit, and smaller ones are better.
+/// A coefficient is nil if none is proven; possibly none exists.
 public struct Guarantee: Hashable, Sendable {
   /// The coefficient lambda of (f, lambda)-resilient averaging: for every set S of n - f inputs,
   /// |F(x_1, ..., x_n) - mean of S| <= lambda max |x_i - x_j| over i, j in S.
@@ -19,6 +22,12 @@ public struct Guarantee: Hashable, Sendable {
   /// What the bounds depend on, or an example of why there are none. A sentence without a full stop.
   public var remark: String
 
+  /// Stores the coefficients as given, without deriving one from the other.
+  ///
+  /// - Parameters:
+  ///   - lambda: the bound on the error, relative to the honest inputs' diameter; nil if none is proven.
+  ///   - kappa: the bound on the squared error, relative to the honest inputs' variance; nil if none is proven.
+  ///   - remark: what the bounds depend on, or why there are none, as a sentence without a full stop.
   public init(lambda: Double? = nil, kappa: Double? = nil, remark: String) {
     self.lambda = lambda
     self.kappa = kappa

@@ -3,7 +3,7 @@ import ByzNumerics
 /// The ratio of vectors' standard deviation to the norm of their mean. The standard deviation is the root of the mean
 /// squared distance from the mean. Vectors are added one at a time and not stored.
 ///
-/// ``Guarantee/varianceToNorm(of:arriving:)`` is the bound for honest workers' momentums.
+/// `Guarantee.varianceToNorm(of:arriving:)` is the bound for honest workers' momentums.
 package struct VarianceToNorm: Sendable {
   private var count = 0
   private var sum: Vector?

@@ -17,11 +17,15 @@ import ByzText
 /// - Reference: Allouah, Guerraoui, Gupta, Jellouli, Rizk and Stephan, "Adaptive Gradient Clipping for Robust Federated
 ///   Learning", ICLR 2025, arXiv 2405.14432.
 public struct AdaptiveRobustClipping: PreAggregation {
+  /// The name in a topology, `arc`, without parameters.
   public let specification = Specification(name: "arc")
 
-  /// The pre-aggregation has no parameters.
+  /// Makes the pre-aggregation, which has no parameters.
   public init() {}
 
+  /// Adds at most k / (n - f) to the following rule's lambda, and k / (n - f - k) to its kappa.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "ARC".
   public func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee {
     let h = Double(count - f)
     let k = Double(clippedCount(of: count, tolerating: f))
@@ -30,6 +34,9 @@ public struct AdaptiveRobustClipping: PreAggregation {
       kappa: guarantee.kappa.map { $0 + k / (h - k) }, remark: guarantee.remark)
   }
 
+  /// Returns the n inputs in their order, with the k largest norms clipped to the next largest.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and n >= 2f + 1.
   public func apply(to inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Aggregate] {
     let norms = squaredNorms(of: inputs, threads: context.threads).map { $0.squareRoot() }
     let limit = norms.sorted(by: >)[clippedCount(of: inputs.count, tolerating: f)]

@@ -19,18 +19,28 @@ import ByzText
 public struct Bucketing: PreAggregation {
   private let size: Int
 
-  /// The pre-aggregation with `size` >= 1 inputs in each bucket.
+  /// Makes the pre-aggregation with `size` inputs in each bucket, except that the last may have fewer.
+  ///
+  /// - Precondition: `size` is at least 1.
   public init(size: Int = 2) {
     precondition(size >= 1, "size must be at least 1, not \(size)")
     self.size = size
   }
 
+  /// The name in a topology, `bucketing`, with the parameter `size`.
   public var specification: Specification { Specification(name: "bucketing", parameters: ["size": Double(size)]) }
 
+  /// Checks n >= 1, and returns the reason if that fails, or else nil. The following rule checks f against the number
+  /// of buckets.
   public func violation(inputs count: Int, tolerating f: Int) -> String? { emptinessViolation(inputs: count) }
 
+  /// The number of buckets: `count` divided by the bucket size, rounded up.
   public func outputs(of count: Int) -> Int { count / size + (count % size == 0 ? 0 : 1) }
 
+  /// Turns the following rule's kappa into (kappa + 1) (n - f) / ((B - f) r), for B buckets of at least r inputs.
+  /// Lambda follows from that.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "Bucketing".
   public func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee {
     // The smallest bucket gives its inputs the largest weights. It can consist of honest ones.
     let smallest = Double(count % size == 0 ? size : count % size)
@@ -40,6 +50,9 @@ public struct Bucketing: PreAggregation {
       kappa: guarantee.kappa.map { ($0 + 1) * Double(count - f) / (honest * smallest) }, remark: guarantee.remark)
   }
 
+  /// Returns the average of each bucket, with the indices of its inputs. The seed of `context` determines the buckets.
+  ///
+  /// - Precondition: the inputs are finite and equally long.
   public func apply(to inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Aggregate] {
     var generator = SeededGenerator(seed: context.seed, path: [RandomPurpose.bucketing])
     let order = generator.permutation(of: inputs.count)

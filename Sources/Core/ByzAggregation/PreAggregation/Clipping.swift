@@ -15,26 +15,35 @@ import ByzText
 public struct Clipping: PreAggregation {
   private let norm: Double
 
-  /// The pre-aggregation that clips to `norm` > 0.
+  /// Makes the pre-aggregation that limits each input's Euclidean norm to `norm`.
+  ///
+  /// - Precondition: `norm` is above 0.
   public init(norm: Double) {
     precondition(norm > 0, "norm must be above 0, not \(norm)")
     self.norm = norm
   }
 
+  /// The name in a topology, `clip`, with the parameter `norm`.
   public var specification: Specification { Specification(name: "clip", parameters: ["norm": norm]) }
 
+  /// Checks n >= 1, and returns the reason if that fails, or else nil. It accepts any f.
   public func violation(inputs count: Int, tolerating f: Int) -> String? { emptinessViolation(inputs: count) }
 
+  /// No bounds, whichever rule follows, since clipping can shrink the inputs even if all are honest and equal.
   public func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee {
     Guarantee(remark: "if all inputs are equal and longer than the norm, every rule returns a shorter vector")
   }
 
+  /// Returns the n inputs in their order, each scaled down to the maximum norm if it exceeds that.
+  ///
+  /// - Precondition: there is at least one input, and all are finite and equally long.
   public func apply(to inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Aggregate] {
     let norms = squaredNorms(of: inputs, threads: context.threads).map { $0.squareRoot() }
     return clipped(inputs, of: norms, to: norm, threads: context.threads)
   }
 }
 
+/// Scales each input whose entry in `norms` exceeds `limit` down to that norm. The others are not copied.
 func clipped(_ inputs: [Vector], of norms: [Double], to limit: Double, threads: Int) -> [Aggregate] {
   inputs.indices.map { index in
     let isLong = norms[index] > limit

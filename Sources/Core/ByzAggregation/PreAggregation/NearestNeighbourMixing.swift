@@ -14,11 +14,16 @@ import ByzText
 /// - Reference: Allouah et al., "Fixing by Mixing: A Recipe for Optimal Byzantine ML under Heterogeneity", AISTATS
 ///   2023, arXiv 2302.01772.
 public struct NearestNeighbourMixing: PreAggregation {
+  /// The name in a topology, `nnm`, without parameters.
   public let specification = Specification(name: "nnm")
 
-  /// The pre-aggregation has no parameters.
+  /// Makes the pre-aggregation, which has no parameters.
   public init() {}
 
+  /// Turns the following rule's lambda into at most 2f (1 + 2 lambda) / (n - f), and its kappa into at most
+  /// 8f (kappa + 1) / (n - f).
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "NNM".
   public func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee {
     let h = Double(count - f)
     let byzantine = Double(f)
@@ -27,6 +32,9 @@ public struct NearestNeighbourMixing: PreAggregation {
       kappa: guarantee.kappa.map { 8 * byzantine / h * ($0 + 1) }, remark: guarantee.remark)
   }
 
+  /// Returns, for each input in order, the average of its n - f nearest inputs, with their indices.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and n >= 2f + 1.
   public func apply(to inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Aggregate] {
     let distances = context.squaredDistances(between: inputs)
     var means: [[Int]: Vector] = [:]

@@ -18,7 +18,7 @@ public protocol PreAggregation: Sendable {
   /// The guarantee of this step followed by a rule.
   ///
   /// - Parameters:
-  ///   - guarantee: that of the rule, for ``outputs(of:)`` n vectors.
+  ///   - guarantee: the rule's own guarantee, for `outputs(of: count)` inputs.
   ///   - count: n, the number of inputs of this step.
   ///   - f: how many of them can be Byzantine.
   func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee
@@ -27,6 +27,12 @@ public protocol PreAggregation: Sendable {
   ///
   /// Byzantine inputs affect up to f output vectors in a way that the following rule must tolerate. Output vectors can
   /// be inputs themselves.
+  ///
+  /// - Parameters:
+  ///   - inputs: n finite vectors of d elements each, in the order of their senders' ids.
+  ///   - f: how many inputs may be Byzantine. `violation(inputs:tolerating:)` must be nil for n and f.
+  ///   - context: the seed, the inputs' senders and weights, and the maximum number of threads.
+  /// - Returns: `outputs(of: n)` vectors of d elements, each with the indices of the inputs that contributed to it.
   func apply(to inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Aggregate]
 }
 
@@ -37,23 +43,28 @@ public struct PreAggregatedRule: AggregationRule {
   private let steps: [any PreAggregation]
   private let rule: any AggregationRule
 
-  /// `rule` after `steps`, in order.
+  /// Makes a rule that applies `steps` in order, and passes the outputs of the last one to `rule`.
   public init(_ steps: [any PreAggregation], before rule: any AggregationRule) {
     self.steps = steps
     self.rule = rule
   }
 
+  /// The inner rule's name and parameters, with all pre-aggregations in the order in which they are applied.
   public var specification: AggregationSpecification {
     let inner = rule.specification
     return AggregationSpecification(
       rule: inner.rule, preAggregations: steps.map(\.specification) + inner.preAggregations)
   }
 
+  /// The size of the inner rule's memory. Pre-aggregations remember nothing.
   public var memorySize: RuleMemory.Size? { rule.memorySize }
 
-  /// All pre-aggregations are isotropic.
+  /// The same steps before the inner rule's isotropic part; nil if it has none. This assumes that the steps commute
+  /// with rotations, as all built-in ones do.
   public var isotropicPart: (any AggregationRule)? { rule.isotropicPart.map { PreAggregatedRule(steps, before: $0) } }
 
+  /// Checks each step, and then the inner rule, with the number of vectors that it receives. Returns the first
+  /// violation, or else nil.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
     var remaining = count
     for step in steps {
@@ -66,6 +77,7 @@ public struct PreAggregatedRule: AggregationRule {
 
   private var names: String { steps.map(\.specification.description).joined(separator: ", ") }
 
+  /// The inner rule's guarantee, transformed by each step from the last to the first.
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     let counts = steps.reduce(into: [count]) { counts, step in counts.append(step.outputs(of: counts[counts.count - 1]))
     }
@@ -82,10 +94,17 @@ public struct PreAggregatedRule: AggregationRule {
     return outer
   }
 
+  /// Applies the steps, and then the inner rule with an empty memory. The selected indices refer to `inputs`.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     aggregate(inputs, tolerating: f, in: context, after: RuleMemory())
   }
 
+  /// Applies the steps, and then the inner rule, which updates `memory`. After ``Bucketing``, that rule gets no
+  /// senders.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(
     _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, updating memory: inout RuleMemory
   )
@@ -94,6 +113,9 @@ public struct PreAggregatedRule: AggregationRule {
     applySteps(to: inputs, tolerating: f, in: context) { rule.aggregate($0, tolerating: f, in: $1, updating: &memory) }
   }
 
+  /// Applies the steps, and then the inner rule, which reads `memory` without changing it.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext, after memory: RuleMemory)
     -> Aggregate
   {

@@ -10,16 +10,21 @@ import CKernels
 /// - Rounding: the average of equal vectors has their bits.
 /// - Complexity: O(n d).
 public struct Average: SelectingRule {
+  /// The name in a topology, `average`, without parameters.
   public let specification = AggregationSpecification("average")
+  /// True: each element of the result depends only on the inputs' elements at the same index.
   public var isCoordinatewise: Bool { true }
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Checks n >= 1, and returns the reason if that fails, or else nil. It accepts any f, although the rule has no
+  /// defence.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
     count >= 1 ? nil : "\(name) needs n >= 1, but n = \(count)."
   }
 
+  /// Lambda = kappa = 0 for f = 0. Otherwise there are no bounds, since one input can move the average anywhere.
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return Guarantee(lambda: 0, kappa: 0, remark: "no input may be Byzantine") }
     return Guarantee(remark: "a single input can move the average anywhere")

@@ -24,15 +24,21 @@ import ByzNumerics
 /// - Reference: El Mhamdi, Guerraoui and Rouault, "The Hidden Vulnerability of Distributed Learning in Byzantium",
 ///   ICML 2018, arXiv 1802.07927.
 public struct Bulyan: AggregationRule {
+  /// The name in a topology, `bulyan`, without parameters.
   public let specification = AggregationSpecification("bulyan")
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Checks n >= 4f + 3, and returns the reason if that fails, or else nil.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
-    violation(inputs: count, tolerating: f, factor: 4, more: 3)
+    violation(inputs: count, tolerating: f, factor: 4, plus: 3)
   }
 
+  /// The bounds of the final averaging around the median, or 0 for f = 0. They ignore the selection by Krum, and are
+  /// far from tight.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "Bulyan".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
     // Of the n - 2f selected values, n - 4f are averaged. The median is between means of p honest values.
@@ -47,6 +53,9 @@ public struct Bulyan: AggregationRule {
       remark: "lambda and kappa ignore the selection by Krum, and are far from tight")
   }
 
+  /// Selects n - 2f inputs by Krum, and averages each coordinate's n - 4f values closest to their median.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
     let selected =

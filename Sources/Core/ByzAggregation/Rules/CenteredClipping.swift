@@ -21,7 +21,11 @@ public struct CenteredClipping: AggregationRule {
   private let radius: Double
   private let iterations: Int
 
-  /// The rule that clips to `radius` > 0 in each of `iterations` >= 1 steps.
+  /// Makes the rule with a fixed clipping radius.
+  ///
+  /// - Parameters:
+  ///   - radius: tau, a Euclidean distance in the units of the inputs. It must be above 0.
+  ///   - iterations: L, the number of clipping steps in one aggregation. It must be at least 1.
   public init(radius: Double = 1, iterations: Int = 1) {
     precondition(
       radius > 0 && iterations >= 1, "radius must be above 0 and iterations at least 1, not \(radius) and \(iterations)"
@@ -30,12 +34,16 @@ public struct CenteredClipping: AggregationRule {
     self.iterations = iterations
   }
 
+  /// The name in a topology, `centered-clipping`, with the parameters `radius` and `iterations`.
   public var specification: AggregationSpecification {
     AggregationSpecification("centered-clipping", ["radius": radius, "iterations": Double(iterations)])
   }
 
+  /// One saved vector: the previous aggregate.
   public var memorySize: RuleMemory.Size? { RuleMemory.Size(savesVector: true) }
 
+  /// No bounds, since the radius limits the move even if all inputs are equal. Karimireddy et al. (2021) prove a
+  /// guarantee of another kind, over many rounds.
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     Guarantee(
       remark:
@@ -43,10 +51,17 @@ public struct CenteredClipping: AggregationRule {
         + "radius, a guarantee of another kind holds")
   }
 
+  /// Aggregates `inputs` as in the first round, starting from zeros. All inputs count as selected.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     aggregate(inputs, tolerating: f, in: context, after: RuleMemory())
   }
 
+  /// Moves the vector saved in `memory`, or else zeros, towards `inputs`, and saves the result. A saved vector must be
+  /// as long as the inputs.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(
     _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, updating memory: inout RuleMemory
   )

@@ -12,11 +12,14 @@ import ByzNumerics
 /// - Reference: Gupta, Liu and Vaidya, "Byzantine Fault-Tolerant Distributed Machine Learning Using Stochastic Gradient
 ///   Descent (SGD) and Norm-Based Comparative Gradient Elimination (CGE)", DSN-W 2021, arXiv 2008.04699.
 public struct ComparativeGradientElimination: SelectingRule {
+  /// The name in a topology, `cge`, without parameters.
   public let specification = AggregationSpecification("cge")
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Lambda = kappa = 0 for f = 0. Otherwise there are no bounds, since Byzantine zeros shrink the result even if all
+  /// honest inputs are equal.
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return Guarantee(lambda: 0, kappa: 0, remark: "no input may be Byzantine") }
     return Guarantee(

@@ -13,12 +13,17 @@ import CKernels
 /// - Reference: El-Mhamdi et al., "Genuinely Distributed Byzantine Machine Learning", PODC 2020, arXiv 1905.03853,
 ///   which contracts the servers' models with it.
 public struct CoordinatewiseMedian: MixingRule {
+  /// The name in a topology, `median`, without parameters.
   public let specification = AggregationSpecification("median")
+  /// True: each element of the result depends only on the inputs' elements at the same index.
   public var isCoordinatewise: Bool { true }
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Kappa is at most (ceil(n / 2) - 1) / (floor(n / 2) + 1 - f). Lambda also depends on `dimension`.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "Median".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     let factor = Guarantee.dimensionFactor(inputs: count, tolerating: f, dimension: dimension)
     return .derived(
@@ -42,6 +47,11 @@ public struct CoordinatewiseMedian: MixingRule {
 /// them, huge values do not overflow, and denormals keep every bit that a float can hold. (Halving each value first
 /// would round the smallest denormal to zero.) The order of the inputs does not affect the result, not even the sign of
 /// a zero, since -0 is less than +0.
+///
+/// - Parameters:
+///   - inputs: at least one finite vector, all with d elements.
+///   - threads: the maximum number of threads, which does not affect the result.
+/// - Returns: a vector of d elements.
 public func coordinatewiseMedian(of inputs: [Vector], threads: Int = 1) -> Vector {
   guard inputs.count > byz_register_rows else {
     return coordinatewise(inputs, threads: threads) { rows, length, result in

@@ -26,23 +26,29 @@ import ByzNumerics
 /// - Reference: Allouah, Guerraoui and Stephan, "Towards Trustworthy Federated Learning with Untrusted Participants",
 ///   ICML 2025, arXiv 2505.01874.
 public struct CovarianceFilter: AggregationRule {
+  /// The name in a topology, `caf`, without parameters.
   public let specification = AggregationSpecification("caf")
 
   /// The maximum of f n^3. Byzantine inputs can cause the maximum number of rounds.
   static let maxOperations = 500_000_000
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Checks n >= 2f + 1 and f n^3 <= 500,000,000, and returns the reason if that fails, or else nil.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
-    if let reason = violation(inputs: count, tolerating: f, factor: 2, more: 1) { return reason }
+    if let reason = violation(inputs: count, tolerating: f, factor: 2, plus: 1) { return reason }
     // In floating point, because integers could overflow.
     return Double(f) * Double(count) * Double(count) * Double(count) <= Double(Self.maxOperations)
       ? nil : "\(name) needs f n^3 <= \(Self.maxOperations), but n = \(count) and f = \(f)."
   }
 
+  /// The rule itself, since its weights depend only on the distances between the inputs.
   public var isotropicPart: (any AggregationRule)? { self }
 
+  /// Kappa is ((2 + sqrt(2)) sqrt(f (n - f)) / (n - 2f) + sqrt(f / (n - 2f)))^2, and lambda follows from it.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "CAF".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
     let h = Double(count - f)
@@ -56,6 +62,10 @@ public struct CovarianceFilter: AggregationRule {
     )
   }
 
+  /// Returns the weighted mean of the round with the smallest variance. Inputs with a positive weight in it count as
+  /// selected.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
     if f == 0 { return Aggregate(vector: mean(of: inputs, threads: context.threads), selected: Array(inputs.indices)) }

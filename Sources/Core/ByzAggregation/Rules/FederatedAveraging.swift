@@ -14,21 +14,32 @@ import ByzNumerics
 public struct FederatedAveraging: AggregationRule {
   package static let name = "fedavg"
 
+  /// The name in a topology, `fedavg`, without parameters.
   public let specification = AggregationSpecification(Self.name)
+  /// True: each element of the result depends only on the inputs' elements at the same index.
   public var isCoordinatewise: Bool { true }
+  /// The rule itself, since a weighted average commutes with rotations.
   public var isotropicPart: (any AggregationRule)? { self }
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Checks n >= 1, and returns the reason if that fails, or else nil. It accepts any f, although the rule has no
+  /// defence.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
     count >= 1 ? nil : "\(name) needs n >= 1, but n = \(count)."
   }
 
+  /// No bounds, even for f = 0, since a weighted average need not be the plain mean to which the bounds refer.
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     Guarantee(remark: "a single input can move the average anywhere")
   }
 
+  /// Averages `inputs` with the weights in `context`, and ignores `f`. Inputs with a positive, finite weight count as
+  /// selected.
+  ///
+  /// - Precondition: there is at least one input, and all are finite and equally long. If `context` has weights, it has
+  ///   one for each input.
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
     let weights = inputs.indices.map { Double(context.weights?[$0] ?? 1) }

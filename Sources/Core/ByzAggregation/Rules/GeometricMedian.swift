@@ -40,7 +40,14 @@ public struct GeometricMedian: MixingRule {
   private let tolerance: Double
   private let iterations: Int
 
-  /// A rule with at most `iterations` >= 1 steps. It ends earlier after a step that is shorter than `tolerance`.
+  /// Makes the rule with the given accuracy.
+  ///
+  /// Both distances are relative to m, the median distance of the inputs from the starting point.
+  ///
+  /// - Parameters:
+  ///   - smoothing: the distance below which an input's weight stops growing. It must be above 0.
+  ///   - tolerance: the length of a step that ends the iteration. It must be at least 0.
+  ///   - iterations: the maximum number of steps. It must be at least 1.
   public init(smoothing: Double = 1e-6, tolerance: Double = 1e-6, iterations: Int = 100) {
     precondition(
       smoothing > 0 && tolerance >= 0 && iterations >= 1,
@@ -50,13 +57,21 @@ public struct GeometricMedian: MixingRule {
     self.iterations = iterations
   }
 
+  /// The name in a topology, `geometric-median`, with the parameters `smoothing`, `tolerance` and `iterations`.
   public var specification: AggregationSpecification {
     AggregationSpecification(
       "geometric-median", ["smoothing": smoothing, "tolerance": tolerance, "iterations": Double(iterations)])
   }
 
+  /// The rule itself, since the point to which it converges minimizes a sum of distances, which rotations preserve.
   public var isotropicPart: (any AggregationRule)? { self }
 
+  /// The bounds of the exact geometric median: lambda is at most (n - f - 1) / sqrt(n (n - 2f)), and kappa at most
+  /// 2 (n - f) / (n - 2f).
+  ///
+  /// There are none if `smoothing` or `tolerance` exceeds 0.001, or if `iterations` is below 100.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "Geometric median".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     guard smoothing <= 1e-3, tolerance <= 1e-3, iterations >= 100 else {
       return Guarantee(remark: "with these parameters, it can end far from the median")
@@ -79,7 +94,8 @@ public struct GeometricMedian: MixingRule {
     return combination(of: inputs, weights: weights, threads: context.threads)
   }
 
-  /// The weights of the inputs in the last point. The first point has these `distances` from them.
+  /// Runs the Weiszfeld steps, and returns the inputs' weights in the final point. `distances` are those from z_0 to
+  /// the inputs, and `scale` is m.
   private func weights(of inputs: [Vector], startingAt distances: [Double], scale: Double, threads: Int) -> [Double] {
     let minNu = scale * smoothing
     var nu = max(scale, minNu)

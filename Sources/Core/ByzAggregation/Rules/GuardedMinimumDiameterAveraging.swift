@@ -9,7 +9,8 @@ import CKernels
 ///     a    = Clamp(m + w c; x_1, ..., x_n)
 ///     e_i <- rho e_i + u_i (x_i - a)
 ///
-/// and after a gather that has moved the server's model from theta to theta':
+/// In a *gather*, servers exchange their models and move to the median. After one that has moved this server's model
+/// from theta to theta':
 ///
 ///     e_i <- e_i + 0.97 mean(u_i) (theta' - theta) / eta
 ///
@@ -47,19 +48,27 @@ import CKernels
 public struct GuardedMinimumDiameterAveraging: AggregationRule {
   /// The rule's name in a topology.
   package static let name = "guarded-mda"
+  /// The default of w, the share of the mean lasting deviation that one step corrects.
   public static let defaultWeight = 0.1
+  /// The default of rho, the share of a lasting deviation that remains after a step. It gives a half-life of about 700
+  /// steps.
   public static let defaultDecay = 0.999
 
   private let mda = MinimumDiameterAveraging()
   private let weight, decay: Double
 
-  /// The rule with w = `weight` and rho = `decay`, both from 0 to 1.
+  /// Makes the rule with the given strength and duration of its correction.
+  ///
+  /// - Parameters:
+  ///   - weight: w, the share of the mean lasting deviation that one step corrects. It must be from 0 to 1.
+  ///   - decay: rho, the share of a lasting deviation that remains after a step. It must be from 0 to 1.
   public init(weight: Double = defaultWeight, decay: Double = defaultDecay) {
     precondition([weight, decay].allSatisfy { 0...1 ~= $0 }, "parameters must be from 0 to 1")
     self.weight = weight
     self.decay = decay
   }
 
+  /// The name in a topology, `guarded-mda`, with `weight` and `decay` where they differ from their defaults.
   public var specification: AggregationSpecification {
     var parameters: [String: Double] = [:]
     if weight != Self.defaultWeight { parameters["weight"] = weight }
@@ -67,14 +76,20 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     return AggregationSpecification(Self.name, parameters)
   }
 
+  /// One vector for each sender: its lasting deviation. Checkpoints omit these.
   public var memorySize: RuleMemory.Size? { RuleMemory.Size(vectorsPerSender: 1) }
 
+  /// Plain ``MinimumDiameterAveraging``. The clamps act on single coordinates, so they do not commute with rotations.
   public var isotropicPart: (any AggregationRule)? { mda }
 
+  /// Checks n >= 2f + 1 and f <= 64, and returns the reason if that fails, or else nil.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
     mda.violation(inputs: count, tolerating: f).map { Self.name + $0.dropFirst(mda.name.count) }
   }
 
+  /// Kappa is n - f - 1, or 0 for f = 0, and lambda follows from it. The final clamp ensures this for any memory.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "Guarded MDA".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
     // The result is within the range of any n - f inputs, and none of h numbers is more than sqrt(h - 1) standard
@@ -84,10 +99,18 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
       remark: "every coordinate is between honest values, whatever a server remembers")
   }
 
+  /// Aggregates `inputs` as in the first round. All deviations are zero, so the result is that of MDA, clamped.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     aggregate(inputs, tolerating: f, in: context, after: RuleMemory())
   }
 
+  /// Aggregates `inputs` with the deviations in `memory`, without computing new ones.
+  ///
+  /// `context` needs one sender for each input. If its `senders` are nil, all deviations count as zero.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext, after memory: RuleMemory)
     -> Aggregate
   {
@@ -97,6 +120,11 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     return evaluate(inputs, deviations: given, tolerating: f, in: context, writingDeviationsTo: []).aggregate
   }
 
+  /// Aggregates `inputs` with the deviations in `memory`, and updates those of their senders.
+  ///
+  /// `context` needs one sender for each input. If its `senders` are nil, `memory` is neither read nor changed.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(
     _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, updating memory: inout RuleMemory
   )
@@ -140,11 +168,12 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     let distances = context.squaredDistances(between: inputs)
     let selected = DiameterSearch(distances: distances, excluding: f).subset()
     let center = mean(of: selected.map { inputs[$0] }, threads: context.threads)
-    let lasting = context.squaredDistances(between: deviations).guardWeights(tolerating: f)
-    let total = lasting.reduce(0, +)
+    let deviationWeights = context.squaredDistances(between: deviations).guardWeights(tolerating: f)
+    let total = deviationWeights.reduce(0, +)
     let step = Step(
       network: SelectionNetwork(for: .middle, dropping: f, of: inputs.count), dropped: f,
-      shares: lasting.map { Float($0 / total) }, weights: distances.guardWeights(tolerating: f).map(Float.init),
+      shares: deviationWeights.map { Float($0 / total) },
+      weights: distances.guardWeights(tolerating: f).map(Float.init),
       weight: Float(weight), decay: Float(decay))
 
     let result = Vector(uninitialized: length) { _ in }
@@ -162,10 +191,10 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
       }
     }
     let used = inputs.count > 3 * f ? selected : Array(inputs.indices)
-    return (Aggregate(vector: result, selected: used), Weights(ofInputs: step.weights, ofDeviations: lasting))
+    return (Aggregate(vector: result, selected: used), Weights(ofInputs: step.weights, ofDeviations: deviationWeights))
   }
 
-  /// What is the same for all coordinates of an aggregation.
+  /// The arguments of the kernels that are the same for all coordinates of an aggregation.
   private struct Step {
     let network: SelectionNetwork
     let dropped: Int
@@ -173,7 +202,8 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     let shares, weights: [Float]
     let weight, decay: Float
 
-    /// The coordinates of one call of `apply`. It reads 2 n + 1 vectors twice, so these parts must fit into a cache.
+    /// The maximum number of coordinates in a call of `apply`. It reads this part of 2n + 1 vectors twice, so the parts
+    /// must fit into the CPU cache.
     static let length = 4096
 
     /// Computes some coordinates of a and of the new e_i, while their inputs are in the cache.
@@ -213,7 +243,7 @@ extension GuardedMinimumDiameterAveraging {
     package private(set) var senderWeights: [Double] = []
     /// The number of aggregations since the last gather.
     private var aggregationCount = 0
-    /// The sum of each sender's u_i in these. Each of these senders has a deviation.
+    /// The sum of each sender's u_i since the last gather. Every sender here also has an entry in `deviations`.
     private var weightSums: [Int: Double] = [:]
 
     /// The share of a gather's move that a server undoes. Below 1, so that honest servers agree again in the end.

@@ -16,15 +16,20 @@ import ByzNumerics
 /// - Reference: Blanchard, El Mhamdi, Guerraoui and Stainer, "Machine Learning with Adversaries: Byzantine Tolerant
 ///   Gradient Descent", NeurIPS 2017, arXiv 1703.02757.
 public struct Krum: SelectingRule {
+  /// The name in a topology, `krum`, without parameters.
   public let specification = AggregationSpecification("krum")
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Checks n >= 2f + 3, and returns the reason if that fails, or else nil.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
-    violation(inputs: count, tolerating: f, factor: 2, more: 3)
+    violation(inputs: count, tolerating: f, factor: 2, plus: 3)
   }
 
+  /// The bounds that follow from the selected input having the smallest score. They do not depend on `dimension`.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "Krum".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     .ofKrum(inputs: count, tolerating: f, selecting: 1)
   }

@@ -7,6 +7,7 @@ struct KrumScores {
   /// The other inputs of each input, the nearest first.
   private let neighbours: [[Int]]
   private(set) var isRemaining: [Bool]
+  /// The number of remaining inputs.
   private(set) var count: Int
 
   init(distances: DistanceMatrix) {

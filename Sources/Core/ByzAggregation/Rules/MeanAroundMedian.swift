@@ -19,12 +19,18 @@ import ByzNumerics
 ///   and (0 + 2) / 2 = 1.
 /// - Reference: Xie, Koyejo and Gupta, "Generalized Byzantine-tolerant SGD", 2018, arXiv 1802.10116.
 public struct MeanAroundMedian: MixingRule {
+  /// The name in a topology, `meamed`, without parameters.
   public let specification = AggregationSpecification("meamed")
+  /// True: each element of the result depends only on the inputs' elements at the same index.
   public var isCoordinatewise: Bool { true }
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// The bounds of averaging the n - f values nearest to the median, or 0 for f = 0. For d = 1, lambda is at most
+  /// 2f / (n - f).
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "Meamed and Phocas".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
     return .ofNearest(

@@ -20,22 +20,28 @@ import ByzNumerics
 ///   Farhadkhani et al., "Byzantine Machine Learning Made Easy by Resilient Averaging of Momentums", ICML 2022,
 ///   arXiv 2205.12173, for its guarantees with momentum.
 public struct MinimumDiameterAveraging: SelectingRule {
+  /// The name in a topology, `mda`, without parameters.
   public let specification = AggregationSpecification("mda")
 
   /// The largest f for which the search is fast for all inputs.
   package static let maxByzantine = 64
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Checks n >= 2f + 1 and f <= 64, and returns the reason if that fails, or else nil.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
-    if let reason = violation(inputs: count, tolerating: f, factor: 2, more: 1) { return reason }
+    if let reason = violation(inputs: count, tolerating: f, factor: 2, plus: 1) { return reason }
     return f <= Self.maxByzantine
       ? nil
       : "\(name) needs f <= \(Self.maxByzantine), but f = \(f): Byzantine inputs could make its search last for "
         + "minutes. The rules median and trimmed-mean have no such limit."
   }
 
+  /// Lambda is at most 2f / (n - f), as in Farhadkhani et al. (2022). Kappa is at most
+  /// (f sqrt(2 / (n - f)) + sqrt(f / (n - 2f)))^2.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "MDA".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
     let h = Double(count - f)

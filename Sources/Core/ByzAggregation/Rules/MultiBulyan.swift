@@ -19,19 +19,26 @@ import ByzNumerics
 /// - Reference: El-Mhamdi, Guerraoui and Rouault, "Fast and Robust Distributed Learning in High Dimension", SRDS 2020,
 ///   arXiv 1905.04374.
 public struct MultiBulyan: AggregationRule {
+  /// The name in a topology, `multi-bulyan`, without parameters.
   public let specification = AggregationSpecification("multi-bulyan")
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Checks n >= 4f + 3, and returns the reason if that fails, or else nil.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
-    violation(inputs: count, tolerating: f, factor: 4, more: 3)
+    violation(inputs: count, tolerating: f, factor: 4, plus: 3)
   }
 
+  /// Lambda = kappa = 0 for f = 0, where the rule is the average. For f > 0, this package proves no bounds.
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     f == 0 ? .ofPlainAverage : Guarantee(remark: "no bounds are proven for averages of Krum's selections")
   }
 
+  /// Forms n - 2f - 2 averages of Krum's selections, and averages each coordinate's values closest to their median. For
+  /// f = 0, it averages all inputs.
+  ///
+  /// - Precondition: the inputs are finite and equally long, and `violation(inputs:tolerating:)` is nil.
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
     if f == 0 { return Average().aggregate(inputs, tolerating: 0, in: context) }

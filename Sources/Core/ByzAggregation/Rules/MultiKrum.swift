@@ -17,22 +17,29 @@ public struct MultiKrum: SelectingRule {
   /// m, the number of averaged inputs. Nil stands for n - f - 2.
   private let keep: Int?
 
-  /// The rule that averages `keep` >= 1 inputs, or n - f - 2.
+  /// Makes the rule that averages the `keep` inputs with the smallest scores.
+  ///
+  /// - Parameter keep: m, which must be at least 1; nil for n - f - 2, the largest valid value.
   public init(keep: Int? = nil) {
     precondition(keep ?? 1 >= 1, "keep must be at least 1, not \(keep ?? 1)")
     self.keep = keep
   }
 
+  /// The name in a topology, `multi-krum`, with the parameter `keep` if it was given.
   public var specification: AggregationSpecification {
     AggregationSpecification("multi-krum", keep.map { ["keep": Double($0)] } ?? [:])
   }
 
+  /// Checks n >= 2f + 3 and `keep` <= n - f - 2, and returns the reason if that fails, or else nil.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
-    if let reason = violation(inputs: count, tolerating: f, factor: 2, more: 3) { return reason }
+    if let reason = violation(inputs: count, tolerating: f, factor: 2, plus: 3) { return reason }
     guard let keep, keep > count - f - 2 else { return nil }
     return "\(name) needs keep <= n - f - 2, but keep = \(keep), n = \(count) and f = \(f)."
   }
 
+  /// The bounds of ``Krum``, or smaller ones if many inputs are averaged.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "Multi-Krum".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     .ofKrum(inputs: count, tolerating: f, selecting: keep ?? count - f - 2)
   }

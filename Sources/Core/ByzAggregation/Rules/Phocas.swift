@@ -17,12 +17,17 @@ import ByzNumerics
 /// - Reference: Xie, Koyejo and Gupta, "Phocas: dimensional Byzantine-resilient stochastic gradient descent", 2018,
 ///   arXiv 1805.09682.
 public struct Phocas: MixingRule {
+  /// The name in a topology, `phocas`, without parameters.
   public let specification = AggregationSpecification("phocas")
+  /// True: each element of the result depends only on the inputs' elements at the same index.
   public var isCoordinatewise: Bool { true }
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Kappa is at most 4f / (n - 2f). For d = 1, lambda is at most 2f / (n - f).
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "Meamed and Phocas".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
     return .ofNearest(

@@ -19,6 +19,7 @@ import ByzNumerics
 /// - Reference: Allouah, Guerraoui, Gupta, Pinot and Stephan, "On the Privacy-Robustness-Utility Trilemma in
 ///   Distributed Learning", ICML 2023, arXiv 2302.04787.
 public struct SmallestMaximumEigenvalueAveraging: SelectingRule {
+  /// The name in a topology, `smea`, without parameters.
   public let specification = AggregationSpecification("smea")
 
   /// The maximum number of sets, C(n, f).
@@ -26,11 +27,13 @@ public struct SmallestMaximumEigenvalueAveraging: SelectingRule {
   /// The maximum of C(n, f) (n - f)^3.
   static let maxOperations = 200_000_000
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Checks n >= 2f + 1, and for f > 0 also C(n, f) <= 10,000 and C(n, f) (n - f)^3 <= 200,000,000. Returns the reason
+  /// if that fails, or else nil.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
-    if let reason = violation(inputs: count, tolerating: f, factor: 2, more: 1) { return reason }
+    if let reason = violation(inputs: count, tolerating: f, factor: 2, plus: 1) { return reason }
     if f == 0 { return nil }
     let limit = Self.maxSets
     let numbers = "n = \(count) and f = \(f)"
@@ -54,6 +57,9 @@ public struct SmallestMaximumEigenvalueAveraging: SelectingRule {
     return ways
   }
 
+  /// Kappa is 4f / (n - 2f), and lambda follows from it.
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "SMEA".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
     return .derived(

@@ -16,12 +16,17 @@ import ByzNumerics
 /// - Reference: Yin, Chen, Ramchandran and Bartlett, "Byzantine-Robust Distributed Learning: Towards Optimal
 ///   Statistical Rates", ICML 2018, arXiv 1803.01498, whose share of values dropped at each end is f / n here.
 public struct TrimmedMean: MixingRule {
+  /// The name in a topology, `trimmed-mean`, without parameters.
   public let specification = AggregationSpecification("trimmed-mean")
+  /// True: each element of the result depends only on the inputs' elements at the same index.
   public var isCoordinatewise: Bool { true }
 
-  /// The rule has no parameters.
+  /// Makes the rule, which has no parameters.
   public init() {}
 
+  /// Kappa is f / (n - 2f), the smallest that any rule can have. For d = 1, lambda is at most f / (n - f).
+  ///
+  /// The proof is in `Documentation/concepts/guarantees.md`, under "Trimmed mean".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
     let factor = Guarantee.dimensionFactor(inputs: count, tolerating: f, dimension: dimension)

@@ -67,6 +67,7 @@ struct ConflictGraph {
     return index << 6 + 63 - word(index, of: vertex).leadingZeroBitCount
   }
 
+  /// The vertices that can be reached from `vertex`, including itself.
   func component(of vertex: Int) -> VertexSet {
     var reached = VertexSet(wordCount: wordsPerRow)
     var open = reached

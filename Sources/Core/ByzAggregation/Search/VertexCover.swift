@@ -4,7 +4,7 @@
 /// the number of vertices times an exponential in k, here about 1.47^k, and far less on every graph that was tried. A
 /// search for k vertices repeats these steps:
 ///
-/// 1. Remove vertices that need no branching, see ``VertexCoverReduction``.
+/// 1. Remove vertices that need no branching, see `VertexCoverReduction`.
 /// 2. Stop if the k highest degrees add up to less than the number of edges.
 /// 3. Stop if disjoint cliques need more than k vertices: a clique of c vertices needs c - 1. (A matching is the case c
 ///    = 2.)
@@ -18,7 +18,7 @@ enum VertexCover {
     guard reduction.reduce(&graph) else { return nil }
     if graph.edgeCount == 0 { return reduction.completed([]) }
     if exceedsDegreeBound(graph, reduction.budget) || exceedsCliqueBound(graph, reduction.budget) { return nil }
-    return findInParts(of: graph, size: reduction.budget).map(reduction.completed)
+    return findByComponent(of: graph, size: reduction.budget).map(reduction.completed)
   }
 
   private static func branch(on vertex: Int, of graph: consuming ConflictGraph, size: Int) -> [Int]? {
@@ -35,7 +35,7 @@ enum VertexCover {
 // Covers the components one at a time. Otherwise, their times would be multiplied, not added.
 extension VertexCover {
   /// The same as `find`, for a graph that cannot be reduced.
-  private static func findInParts(of graph: consuming ConflictGraph, size: Int) -> [Int]? {
+  private static func findByComponent(of graph: consuming ConflictGraph, size: Int) -> [Int]? {
     let vertex = (0..<graph.count).max { graph.degrees[$0] < graph.degrees[$1] }!
     let component = graph.component(of: vertex)
     let remaining = (0..<graph.count).filter { graph.degrees[$0] > 0 }
@@ -60,13 +60,13 @@ extension VertexCover {
 extension VertexCover {
   /// Whether the `budget` highest degrees add up to less than the number of edges.
   private static func exceedsDegreeBound(_ graph: ConflictGraph, _ budget: Int) -> Bool {
-    var numbers = Array(repeating: 0, count: graph.count)  // Of vertices by degree.
-    for degree in graph.degrees { numbers[degree] += 1 }
+    var countsByDegree = Array(repeating: 0, count: graph.count)
+    for degree in graph.degrees { countsByDegree[degree] += 1 }
     var edges = graph.edgeCount
     var left = budget
-    for degree in stride(from: graph.count - 1, to: 0, by: -1) where numbers[degree] > 0 {
-      edges -= degree * min(left, numbers[degree])
-      left -= min(left, numbers[degree])
+    for degree in stride(from: graph.count - 1, to: 0, by: -1) where countsByDegree[degree] > 0 {
+      edges -= degree * min(left, countsByDegree[degree])
+      left -= min(left, countsByDegree[degree])
       if edges <= 0 { return false }
       if left == 0 { return true }
     }

@@ -8,6 +8,7 @@
 struct VertexCoverReduction {
   /// The maximum size of a cover of the remaining graph; negative if there is none.
   private(set) var budget: Int
+  /// The removed vertices that belong to the cover.
   private var taken: [Int] = []
   /// Each fold replaces `middle` and its neighbours `kept` and `merged` by one vertex, which has the number of `kept`.
   private var folds: [(middle: Int, kept: Int, merged: Int)] = []

@@ -1,3 +1,4 @@
+/// A set of vertices of a `ConflictGraph`, as a bit set with the layout of the graph's rows.
 struct VertexSet {
   /// Bit v % 64 of word v / 64 is set if vertex v is in the set.
   var words: [UInt64]
