@@ -1,3 +1,11 @@
+// ByzCrypto has the keys and signatures of nodes, on top of libsodium. A node's identity is one Ed25519 key pair: a
+// `SecretKey` and its `PublicKey`. The `LinkKey` that protects its links is derived from that pair, so a topology needs
+// only one key for each node. `KeyDirectory` stores secret keys, and `IncrementalHash` hashes bytes that arrive in
+// pieces.
+//
+// Printing a value never shows a secret key in it, and only the owner can read a key's file. This module only computes
+// and verifies signatures. ByzProtocol decides what a node may sign.
+
 import CSodium
 
 /// A node's secret key. A process that has it can act as the node.

@@ -1,3 +1,11 @@
+// ByzMetrics writes and reads `metrics.jsonl`, the file in which a node records its progress. Each `MetricsLine` is a
+// JSON object with one `MetricsEvent`. `MetricsLog` appends lines, and `MetricsFollower` reads them, also while the
+// node still writes. `NodeHistory` condenses them for summaries and charts.
+//
+// The file may come from a Byzantine node. So readers skip impossible numbers (`Bounds`), and a history has a bounded
+// size however long the file is (`Downsampled`). A number that passes may still be false, but it is safe to sum and to
+// show.
+
 import ByzModels
 import ByzProtocol
 import ByzSchema

@@ -1,3 +1,11 @@
+// ByzNode runs one server or worker in a real process. The decisions of the protocol belong to a `Machine` of
+// ByzProtocol, which does no input or output. `Node` drives it: Node+Events.swift passes it messages, timers and
+// gradients as events, and Node+Actions.swift performs the actions that it returns. `Lifecycle` tracks how the node
+// ends, and `Watchdog` tells the operator what it is doing.
+//
+// One thread owns the machine and the links. `Gradients`, `Evaluations` and `CheckpointWriter` work on other threads,
+// so that the node serves its peers meanwhile. Other threads reach the main one through a `Mailbox`.
+
 import ByzCrypto
 import ByzMetrics
 import ByzModels

@@ -1,3 +1,12 @@
+// ByzTransport carries the protocol's messages between real nodes, over ZeroMQ. A node uses it through `Links`.
+// `Transport` implements that with sockets in this process. `RemoteLinks` keeps the sockets in another process, so that
+// the node survives if libzmq aborts. `Codec` turns messages into the bytes of `WireFormat`, and back. Large vectors
+// travel in `Pieces`, and `HostVectors` passes vectors between the nodes of one host by reference.
+//
+// Any peer may be hostile. The sender that a message names is checked against its link, and invalid messages are
+// counted and dropped. The memory for each peer is bounded, whatever it sends. Lost links are reopened, but messages
+// can be lost with them.
+
 import ByzCrypto
 import ByzNumerics
 import ByzProtocol

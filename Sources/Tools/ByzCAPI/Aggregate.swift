@@ -1,3 +1,11 @@
+// ByzCAPI offers the aggregation rules and attacks as C functions, in libbyzsgd-rules.so. The Python package loads that
+// with ctypes, and so runs the same code as nodes do. `byzsgd_aggregate` applies a rule, `byzsgd_attack` computes the
+// vector that attackers send, and `byzsgd_catalogue` lists rules and attacks as JSON.
+//
+// The caller owns all buffers, including what a rule remembers between steps. A function returns 0 on success, and
+// writes the reason of a failure to the caller's `text`. The library has to load in any Python, so it contains Swift's
+// runtime, and exports only names that begin with `byzsgd_`.
+
 import ByzAggregation
 import ByzNumerics
 

@@ -1,3 +1,11 @@
+// ByzCommands has the commands of `byzsgd`. It is a library, so that a user's Swift program can offer them, too.
+// `RootCommand` lists them, and each is in the directory of its group in `--help`. The directory Options has the
+// options that they share. A `Command` checks its arguments, calls the other modules, and returns an exit status.
+//
+// Errors go to standard error, and a `UsageFailure` gives the status 64. `Admission` decides whether and how a user's
+// Python program runs, before any of its code does. Each node is the running executable, started again with the command
+// `node`. Help and advice name that executable, too.
+
 import ArgumentParser
 import ByzLaunch
 import ByzRunStore

@@ -1,3 +1,12 @@
+// ByzSweep runs many variants of a topology, and compares them. `Sweep` runs each combination of a `Grid` in its own
+// process, and `JobArray` divides that work among the tasks of Slurm. Each result is a `SweepRow`, and `SweepTable`
+// averages these over the seeds. `WorstCaseSearch` chooses its next runs from earlier results, to find the worst
+// attack.
+//
+// A run moves into the directory `runs` of its `SweepDirectory` only when it has finished. So a sweep can be
+// interrupted, and reuses these runs when it starts again. Runs execute a copy of the user's Python files
+// (`SweptCode`), which their ids cover, so a result is not reused after these files have changed.
+
 import ByzRunStore
 import ByzSystem
 import ByzTopology

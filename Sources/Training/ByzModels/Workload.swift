@@ -1,3 +1,13 @@
+// ByzModels defines what a run trains. A `Workload` is a model with its data. It gives each worker a `GradientSource`,
+// and each server an `Evaluator`. The protocol sees a model only as one vector of parameters.
+//
+// `NeuralNetwork` is the workload of the built-in networks, `AnalyticProblem` that of problems with a formula for their
+// gradients, and `SwiftModel` that of a user's `TrainableModel`. ByzPythonBridge adds models in Python.
+//
+// Mini-batches do not depend on earlier ones. So a worker that restarts or skips steps computes the same gradients,
+// unless they are private, and simulations are repeatable. `DataPartition` is deterministic, too, so each worker finds
+// its share of the examples without communication.
+
 import ByzNumerics
 import ByzProtocol
 import ByzSchema

@@ -1,3 +1,10 @@
+// ByzSwarm searches for bugs in the protocol by simulating many small random runs, called scenarios. `Swarm` generates
+// a scenario's nodes, faults and network from a seed, and runs it in ByzSimulation. If an invariant fails, it shrinks
+// the scenario for as long as the same one fails. `SwarmTest` runs a range of seeds for `byzsgd-bench swarm`.
+//
+// Scenarios are as hostile as their declared bounds permit. The same seed and options give the same scenario, so one
+// command replays a failure. Some scenarios run twice, to check that the simulator is deterministic.
+
 import ByzNode
 import ByzProtocol
 import ByzSimulation

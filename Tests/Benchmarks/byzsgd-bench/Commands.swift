@@ -1,3 +1,10 @@
+// byzsgd-bench is the developers' program. Its commands time whole steps, links and aggregation rules, search for
+// inputs that violate a rule's proven guarantee, and run the scenarios of ByzSwarm. Each `Benchmark` returns a
+// `BenchmarkReport`, which is printed as text or as JSON.
+//
+// Benchmarks with real nodes start the program `byzsgd` beside this one, so both must be built. A search that finds a
+// violation exits with a failure, so tests can run it.
+
 import ArgumentParser
 import ByzCommands
 import Foundation

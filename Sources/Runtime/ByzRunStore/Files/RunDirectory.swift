@@ -1,3 +1,12 @@
+// ByzRunStore writes and reads the files of a run, and derives the run's results from them. `RunDirectory` holds the
+// topology and a directory for each node, whose kinds of files `NodeFile` lists. Checkpoints and exported models are
+// `Safetensors` files, and a `Certificate` has the servers' signatures of a final model. `RunSummary` says how a run
+// ended, `RunHistory` how it went, `Diagnosis` what each node was doing, and a `Finding` what was unusual.
+//
+// Real and simulated runs have the same kind of directory. It may come from an attacker, so all reading goes through
+// `open`, `read` or `names` of `RunDirectory`. `FileFormat.version` must rise if older nodes would misread a
+// checkpoint.
+
 import ByzMetrics
 import ByzProtocol
 import ByzSchema

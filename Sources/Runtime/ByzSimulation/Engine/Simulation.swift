@@ -1,3 +1,11 @@
+// ByzSimulation runs all nodes of a topology in one process, in virtual time. `Simulation` drives the same machines as
+// real nodes do. It takes the next event from an `EventQueue`, and `SimulatedNetwork` decides when each message
+// arrives. `SimulatedRun` wraps it, and writes the same run directory as a real run.
+//
+// The same topology gives the same run, bit for bit, so no decision may depend on a real clock or on unseeded
+// randomness. `TraceDigest` hashes all events, which lets tests compare two runs. `Checker` watches the honest nodes
+// without trusting their machines, and reports each broken invariant as a `Violation`.
+
 import ByzAdversary
 import ByzAggregation
 import ByzModels

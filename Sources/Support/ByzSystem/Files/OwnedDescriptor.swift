@@ -1,3 +1,12 @@
+// ByzSystem wraps what ByzSGD needs of Linux: files, processes, the terminal, a monotonic clock, and a small HTTP
+// server. It does not depend on the protocol. `OwnedDescriptor` is an open file or socket, `ChildProcess` starts and
+// watches a process, `Display` shows progress, and `WebServer` serves read-only pages. `Failure` is an error with a
+// message for the user, and `ExitStatus` lists how a command can end.
+//
+// A descriptor is closed with the last reference to its owner. `replaceFile` is atomic, so a reader sees either the old
+// file or the new one. Files that an attacker may have written are read through `UntrustedDirectory` and
+// `UntrustedFile`, which follow no links, do not block on pipes, and limit each read.
+
 import Glibc
 @_exported import SystemPackage
 

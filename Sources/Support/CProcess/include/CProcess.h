@@ -1,3 +1,10 @@
+// CProcess has the calls of Linux and glibc that Swift cannot make, or only awkwardly. They start and signal processes,
+// create files in memory, pass descriptors over local sockets, and read the counters of TCP connections. Each is a thin
+// wrapper whose name begins with `byz_`, and its comment says how it reports a failure.
+//
+// The module also replaces the non-throwing `operator new` of C++ in each program that links it. That closes a hole in
+// libzmq's handshake; allocation.cpp explains it.
+
 #ifndef C_PROCESS_H
 #define C_PROCESS_H
 

@@ -1,3 +1,11 @@
+// ByzReport presents topologies, runs and sweeps to people. For the terminal, `TopologyReport` says what a topology
+// tolerates and costs, and `RunProgress` and `RunStatus` show how a run is doing. For the browser, `ReportPage` is one
+// HTML file with the charts of `Figures`, and `LivePage` follows a run while it trains. `EventFiles` writes for
+// TensorBoard. The facts about a run come from ByzRunStore, and no node depends on this module.
+//
+// A page is self-contained, and its charts can also be saved as SVG files. Texts from a run may be an attacker's, so
+// HTML and SVG are built as `Markup`, which escapes interpolated strings.
+
 import ByzRunStore
 import ByzSystem
 import ByzText
