@@ -3,7 +3,7 @@ site_name: ByzSGD
 docs_dir: ../../.build-site/pages
 site_dir: ../../.build-site/html
 hooks: [site_hooks.py]
-watch: [., ../../Documentation, ../../README.md, ../../CHANGELOG.md, ../../.github]
+watch: [., ../../Documentation, ../../README.md, ../../CHANGELOG.md, ../../.github, ../../topologies/README.md]
 exclude_docs: |
   !/.github/
 validation: {omitted_files: warn, absolute_links: warn, unrecognized_links: warn, anchors: warn}

@@ -11,7 +11,7 @@ from mkdocs.structure.files import File, InclusionLevel
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 INDEX = "Documentation/README.md"
-OTHER_PAGES = ["*.md", ".github/*.md", "Datasets/**/*.md"]
+OTHER_PAGES = ["*.md", ".github/*.md", "Datasets/**/*.md", "topologies/README.md"]
 GLOSSARY = "Documentation/reference/glossary.md"
 # What readers from the field search for.
 SEARCH_TERMS = [
