@@ -17,6 +17,7 @@ import tomllib
 
 TOPOLOGIES = Path(__file__).resolve().parents[2] / "topologies"
 APP = TOPOLOGIES / "examples/flower/flower-app"
+TOPOLOGY = TOPOLOGIES / "examples/flower/flower.yaml"
 SITES = 7
 SHORT = 2
 LONG = 22
@@ -73,9 +74,7 @@ def measure(command):
 
 def main(program, repetitions):
     def ours(command):
-        return lambda rounds: [
-            program, command, TOPOLOGIES / "examples/flower/flower.yaml", "--set", f"model.run_config.num-server-rounds={rounds}"
-        ]  # fmt: skip
+        return lambda rounds: [program, command, TOPOLOGY, "--set", f"model.run_config.num-server-rounds={rounds}"]
 
     commands = {
         "Flower's simulation": lambda rounds: [sys.executable, __file__, "--flower", str(rounds)],

@@ -7,7 +7,8 @@ extension Topology {
     guard training.privacy != nil else { return nil }
     guard model.python != nil else {
       return
-        "needs a PyTorch program, since PyTorch computes the gradients of single examples; see topologies/examples/digits/private.yaml"
+        "needs a PyTorch program, since PyTorch computes the gradients of single examples; "
+        + "see topologies/examples/digits/private.yaml"
     }
     if model.loop.drawsOwnBatches {
       return "needs a program that calls byzsgd.train; a script with byzsgd.join can use Opacus itself, see "

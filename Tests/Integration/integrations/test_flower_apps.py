@@ -364,7 +364,9 @@ def test_the_commands_of_the_guide_work(project):
     page = (root / "Documentation/guides/flower.md").read_text()
     topology = (root / "topologies/examples/flower/flower.yaml").read_text()
     assert topology.partition("\n")[2] in page
-    shutil.copytree(root / "topologies/examples/flower/flower-app", project.path / "topologies/examples/flower/flower-app")
+    shutil.copytree(
+        root / "topologies/examples/flower/flower-app", project.path / "topologies/examples/flower/flower-app"
+    )
     (project.path / "topologies/examples/flower/flower.yaml").write_text(topology.replace("rounds: 10", "rounds: 1"))
     (project.path / "Datasets").symlink_to(root / "Datasets")
     commands = re.findall(r"^byzsgd (.*)", page.replace("\\\n", ""), re.MULTILINE)

@@ -1,5 +1,6 @@
-"""The ClientApp of topologies/examples/flower/flower-app with sites of different sizes. It belongs into a copy of that app.
+"""The ClientApp of topologies/examples/flower/flower-app with sites of different sizes.
 
+It belongs into a copy of that app.
 `python sized_app.py RUN_CONFIG_AS_JSON` prints the accuracy with Flower alone.
 """
 

@@ -2,8 +2,8 @@
 
 It needs `pip install transformers`, and for adapters `peft`.
 
-language.yaml and language-all.yaml train it. `byzsgd export RUN DIRECTORY topologies/examples/language/language.py` writes the
-result as these libraries read it.
+language.yaml and language-all.yaml train it. `byzsgd export RUN DIRECTORY topologies/examples/language/language.py`
+writes the result as these libraries read it.
 """
 
 import argparse

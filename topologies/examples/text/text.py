@@ -1,6 +1,8 @@
 """A small transformer that learns to write like Shakespeare, letter by letter. text.yaml trains it.
 
-What it writes with the parameters that `byzsgd export` gives: python3 topologies/examples/text/text.py model.safetensors
+What it writes with the parameters that `byzsgd export` gives:
+
+    python3 topologies/examples/text/text.py model.safetensors
 """
 
 import gzip

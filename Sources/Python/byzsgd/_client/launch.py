@@ -20,7 +20,7 @@ def example(name: str) -> str:
     """Returns the path of an example that comes with ByzSGD.
 
     Args:
-        name: The name of its file, such as "mnist.yaml".
+        name: Its path in the directory `topologies`, such as "mnist.yaml" or "examples/digits/digits.yaml".
 
     Raises:
         FileNotFoundError: There is no such example, or the program is not installed.

@@ -10,7 +10,8 @@ from .._node.messages import GradientRequest, SurveyRequest
 from . import accounting
 from .ledger import Ledger
 
-# Above this `NoisePlan.noise_ratio`, a site is warned. It is a rule of thumb: topologies/examples/digits/private.yaml has about 0.15.
+# Above this `NoisePlan.noise_ratio`, a site is warned. It is a rule of thumb: topologies/examples/digits/private.yaml
+# has about 0.15.
 MAX_NOISE_RATIO = 0.5
 
 

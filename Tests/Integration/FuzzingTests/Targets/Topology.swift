@@ -8,7 +8,7 @@ import Foundation
 extension FuzzTarget {
   /// The text of a topology. `check` must be able to explain an accepted one, and writing and reading it must give the
   /// same.
-  static let topology = FuzzTarget(name: "topology", seeds: { try texts(in: "topologies") + [Array(listed.utf8)] }) {
+  static let topology = FuzzTarget(name: "topology", seeds: { try topologyTexts() + [Array(listed.utf8)] }) {
     input in
     guard let text = String(validating: input, as: UTF8.self) else { return }
     // A report reads all Python files beside the topology's program, so this is not in the clone.
@@ -63,6 +63,13 @@ extension FuzzTarget {
     } catch let error as TopologyError {
       try check(error, in: ["topology.yaml"])
     }
+  }
+
+  /// The built-in jobs, and the topologies of the examples in Python.
+  private static func topologyTexts() throws -> [[UInt8]] {
+    let examples = ["cifar", "clinics", "digits", "flower", "language", "text"]
+    let directories = ["topologies"] + examples.map { "topologies/examples/\($0)" }
+    return try directories.flatMap { try texts(in: $0) }
   }
 
   /// The project's own topologies or grids.
