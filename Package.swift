@@ -1,23 +1,191 @@
 // swift-tools-version: 6.3
 import PackageDescription
 
-let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
-let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
+// MARK: - Compiler settings
 
-/// The modules that read what comes from outside.
-let fuzzed: [Target.Dependency] = [
-  "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzLaunch", "ByzMetrics", "ByzNumerics", "ByzProtocol",
-  "ByzPythonBridge",
-  "ByzRunStore", "ByzReport", "ByzSystem", "ByzTopology", "ByzTransport", "ByzModels", "CZlib",
+enum Optimization: String {
+  /// For code that runs in every step. It also applies to debug builds, in which training would otherwise be too slow.
+  case hot = "-O"
+  /// For code that reads topologies, keeps records, and talks to the system, to Python and to people. That is fast
+  /// enough without optimization, and optimizing it would take longer than building all the rest.
+  case cold = "-Onone"
+}
+
+/// - Parameter debugInfo: how much debug information a release build keeps. Only a frontend flag can override
+///   the `-g` of SwiftPM.
+func settings(_ optimization: Optimization, debugInfo: String) -> [SwiftSetting] {
+  [
+    // With -enable-testing, tests can use the release build, and `package` code is inlined across modules.
+    .unsafeFlags([optimization.rawValue, "-enable-testing"]),
+    .unsafeFlags(["-assert-config", "Debug"], .when(configuration: .debug)),
+    // One compiler process for a module needs the least CPU time.
+    .unsafeFlags(["-no-emit-module-separately-wmo", "-Xfrontend", debugInfo], .when(configuration: .release)),
+  ]
+}
+
+/// Line tables are enough for the backtrace of a crash.
+let lineTables = "-gline-tables-only"
+
+// MARK: - Kinds of targets
+
+func name(at path: String) -> String { String(path.split(separator: "/").last ?? "") }
+
+func module(
+  _ path: String, _ optimization: Optimization, uses dependencies: [Target.Dependency] = [], exclude: [String] = [],
+  resources: [Resource]? = nil, swift: [SwiftSetting] = [], linker: [LinkerSetting]? = nil
+) -> Target {
+  .target(
+    name: name(at: path), dependencies: dependencies, path: path, exclude: exclude, resources: resources,
+    swiftSettings: settings(optimization, debugInfo: lineTables) + swift, linkerSettings: linker)
+}
+
+func cModule(_ path: String, uses dependencies: [Target.Dependency] = []) -> Target {
+  .target(name: name(at: path), dependencies: dependencies, path: path, cSettings: [.unsafeFlags(["-O2"])])
+}
+
+func systemLibrary(_ name: String, apt: String) -> Target {
+  .systemLibrary(name: name, path: "Sources/Support/SystemLibraries/\(name)", providers: [.apt([apt])])
+}
+
+func tests(
+  _ path: String, _ optimization: Optimization = .cold, uses dependencies: [Target.Dependency], exclude: [String] = []
+) -> Target {
+  .testTarget(
+    name: name(at: path), dependencies: dependencies + ["TestSupport"], path: "Tests/\(path)", exclude: exclude,
+    swiftSettings: settings(optimization, debugInfo: "-gnone") + [.unsafeFlags(["-index-ignore-system-modules"])])
+}
+
+// MARK: - Modules
+
+let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
+let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
+let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
+let system = Target.Dependency.product(name: "SystemPackage", package: "swift-system")
+
+// Each of these lists contains the previous one.
+let rules: [Target.Dependency] = ["ByzText", "CKernels", "ByzNumerics", "ByzAggregation"]
+let machines = rules + ["ByzSchema", "ByzProtocol"]
+let training = machines + ["ByzSystem", "CProcess", "ByzModels", "ByzPythonBridge", "ByzAdversary"]
+let runs = training + ["ByzCrypto", "ByzTransport", "ByzTopology", "ByzMetrics", "ByzRunStore", logging]
+let runtime = runs + ["ByzNode", "ByzSimulation"]
+let tools = runtime + ["ByzReport", "ByzLaunch", "ByzSweep"]
+
+let linking = "\(Context.packageDirectory)/Sources/Tools/ByzCAPI/Linking"
+
+/// Each module uses only those above it. Documentation/internals/code.md says what they are for.
+let modules: [Target] = [
+  systemLibrary("CCrypto", apt: "libssl-dev"),
+  systemLibrary("CDNNL", apt: "libdnnl-dev"),
+  systemLibrary("CSodium", apt: "libsodium-dev"),
+  systemLibrary("CZeroMQ", apt: "libzmq3-dev"),
+  systemLibrary("CZlib", apt: "zlib1g-dev"),
+  cModule("Sources/Support/CProcess", uses: ["CSodium"]),
+  module("Sources/Support/ByzText", .hot),
+  module("Sources/Support/ByzSystem", .cold, uses: ["ByzText", "CProcess", logging, system]),
+
+  cModule("Sources/Core/CKernels"),
+  // The square root of a Double is libm's where nothing else has linked it.
+  module("Sources/Core/ByzNumerics", .hot, uses: ["CKernels"], linker: [.linkedLibrary("m")]),
+  module("Sources/Core/ByzAggregation", .hot, uses: ["ByzNumerics", "ByzText", "CKernels"]),
+  module("Sources/Core/ByzSchema", .cold, uses: rules),
+  module("Sources/Core/ByzProtocol", .hot, uses: rules + ["ByzSchema", "CCrypto"]),
+  module("Sources/Core/ByzAdversary", .hot, uses: machines),
+
+  module("Sources/Training/ByzModels", .hot, uses: machines + ["ByzSystem", "CDNNL", "CZlib"]),
+  module(
+    "Sources/Training/ByzPythonBridge", .cold, uses: machines + ["ByzModels", "ByzSystem", "CProcess"],
+    resources: [.copy("../../Python")]),
+
+  module("Sources/Runtime/ByzCrypto", .cold, uses: machines + ["ByzSystem", "CSodium"]),
+  module("Sources/Runtime/ByzTransport", .hot, uses: machines + ["ByzCrypto", "ByzSystem", "CProcess", "CZeroMQ"]),
+  module("Sources/Runtime/ByzTopology", .cold, uses: training + ["ByzCrypto", "CSodium", "Yams"]),
+  module("Sources/Runtime/ByzMetrics", .hot, uses: machines + ["ByzModels", "ByzSystem", logging]),
+  module(
+    "Sources/Runtime/ByzRunStore", .cold,
+    uses: training + ["ByzCrypto", "ByzMetrics", "ByzTopology", "ByzTransport", "CZlib", logging],
+    resources: [.embedInCode("../../Python/byzsgd/VERSION")]),
+  module("Sources/Runtime/ByzNode", .hot, uses: runs),
+  module(
+    "Sources/Runtime/ByzSimulation", .hot, uses: runs + ["ByzNode", heap],
+    // These checks at run time would take a tenth of a swarm's time.
+    swift: [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]),
+
+  module("Sources/Tools/ByzReport", .cold, uses: runs),
+  module("Sources/Tools/ByzLaunch", .cold, uses: runs + ["ByzReport", "Yams"]),
+  module("Sources/Tools/ByzSweep", .cold, uses: runs + ["ByzReport"]),
+  module("Sources/Tools/ByzCommands", .cold, uses: tools + [argumentParser]),
+  module(
+    "Sources/Tools/ByzCAPI", .hot, uses: machines + ["ByzAdversary"], exclude: ["Linking"],
+    // The library has to work in any Python, so it contains all but the C and C++ libraries.
+    linker: [.unsafeFlags(["-static-stdlib", "-L", linking, "-Xlinker", "--version-script=\(linking)/exports.map"])]),
+
+  module("Sources/ByzSGD", .cold, uses: tools + ["ByzCommands"]),
+  .executableTarget(name: "CLI", dependencies: ["ByzCommands"]),
+
+  module("Tests/Benchmarks/ByzSwarm", .cold, uses: runtime),
+  .executableTarget(
+    name: "byzsgd-bench", dependencies: tools + ["ByzCommands", "ByzSwarm", "CZeroMQ", argumentParser],
+    path: "Tests/Benchmarks/byzsgd-bench", swiftSettings: settings(.hot, debugInfo: lineTables)),
 ]
 
-/// How ByzCAPI is linked.
-let linking = "\(Context.packageDirectory)/Sources/Tools/ByzCAPI/Linking"
+// MARK: - Tests
+
+let fuzzed = runs + ["ByzLaunch", "ByzReport", "CZlib"]
+
+let quickTests: [Target] = [
+  .testTarget(name: "TestSupport", path: "Tests/Support/TestSupport"),
+  tests("Support/ByzTextTests", uses: ["ByzText"]),
+  tests("Support/ByzSystemTests", uses: ["ByzSystem"]),
+  tests("Core/ByzNumericsTests", uses: ["ByzNumerics"]),
+  // The naive versions of the rules would run for longer than it takes to optimize them.
+  tests("Core/ByzAggregationTests", .hot, uses: rules),
+  tests("Core/ByzProtocolTests", uses: machines, exclude: ["Transcripts"]),
+  tests("Core/ByzAdversaryTests", uses: machines + ["ByzAdversary"]),
+  tests("Training/ByzModelsTests", uses: training + ["CZlib"]),
+  tests("Training/ByzPythonBridgeTests", uses: training),
+  tests("Runtime/ByzCryptoTests", uses: machines + ["ByzCrypto", "CZeroMQ"]),
+  tests("Runtime/ByzTransportTests", uses: machines + ["ByzCrypto", "ByzSystem", "ByzTransport", "CZeroMQ"]),
+  tests("Runtime/ByzWireTests", uses: machines + ["ByzTransport"]),
+  tests("Runtime/ByzTopologyTests", uses: runs + ["ByzNode", "ByzReport"]),
+  tests("Runtime/ByzMetricsTests", uses: training + ["ByzMetrics"]),
+  tests("Runtime/ByzRunStoreTests", uses: runs + ["ByzReport"]),
+  tests("Runtime/ByzNodeTests", uses: runs + ["ByzNode"]),
+  tests("Runtime/ByzSimulationTests", uses: runtime + ["ByzSwarm"]),
+  tests("Tools/ByzReportTests", uses: runs + ["ByzReport"]),
+  tests("Tools/ByzLaunchTests", uses: runs + ["ByzLaunch"]),
+  tests("Tools/ByzSweepTests", uses: runs + ["ByzReport", "ByzSweep"]),
+  tests("ByzSGDTests", uses: ["ByzSGD"]),
+  tests("Integration/FuzzingTests", uses: fuzzed, exclude: ["Fuzzer", "Corpus"]),
+  tests("Integration/CommandSupport", uses: runs + ["CLI"]),
+  tests("Integration/SmokeTests", uses: runs + ["CommandSupport"]),
+]
+
+/// Their suites have the trait `slow`, which skips them unless BYZSGD_TESTS is `all`.
+let slowTests: [Target] = [
+  // The example is a package of its own. This target spares the tests a second build of the library.
+  .executableTarget(
+    name: "houses-example", dependencies: ["ByzSGD"], path: "topologies/examples/houses/Sources", packageAccess: false),
+  tests(
+    "Integration/CommandTests",
+    uses: tools + ["CommandSupport", "CSodium", "CZeroMQ", "byzsgd-bench", "houses-example"]),
+  tests("Integration/SimulatorTierTests", uses: tools + ["ByzSimulationTests", "ByzSwarm"], exclude: ["Pinned"]),
+  tests("Integration/ViewerTests", uses: runs + ["CommandSupport"]),
+]
+
+/// The program of `scripts/fuzz`. It shares its sources with FuzzingTests, so a package cannot have both.
+let fuzzer = Target.executableTarget(
+  name: "fuzz", dependencies: fuzzed, path: "Tests/Integration/FuzzingTests", exclude: ["CorpusTests.swift", "Corpus"],
+  swiftSettings: settings(.hot, debugInfo: lineTables))
+
+// SwiftPM compiles all tests, whichever of them will run. BYZSGD_TESTS=quick spares `scripts/test` the slow ones.
+let testTargets = Context.environment["BYZSGD_TESTS"] == "quick" ? quickTests : quickTests + slowTests
 
 let package = Package(
   name: "byzsgd",
   products: [
     .executable(name: "byzsgd", targets: ["CLI"]),
+    .library(name: "ByzSGD", targets: ["ByzSGD"]),
+    // Only the aggregation rules, which need no system libraries.
     .library(name: "ByzAggregation", targets: ["ByzAggregation", "ByzNumerics", "ByzText"]),
     // libbyzsgd-rules.so, which the Python package calls.
     .library(name: "byzsgd-rules", type: .dynamic, targets: ["ByzCAPI"]),
@@ -29,331 +197,7 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-system", from: "1.8.1"),
     .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
   ],
-  // Each module uses only those above it. Documentation/internals/code.md says what they are for.
-  targets: [
-    .systemLibrary(
-      name: "CZeroMQ", path: "Sources/Support/SystemLibraries/CZeroMQ", providers: [.apt(["libzmq3-dev"])]),
-    .systemLibrary(
-      name: "CSodium", path: "Sources/Support/SystemLibraries/CSodium", providers: [.apt(["libsodium-dev"])]),
-    .systemLibrary(name: "CCrypto", path: "Sources/Support/SystemLibraries/CCrypto", providers: [.apt(["libssl-dev"])]),
-    .systemLibrary(name: "CZlib", path: "Sources/Support/SystemLibraries/CZlib", providers: [.apt(["zlib1g-dev"])]),
-    .systemLibrary(name: "CDNNL", path: "Sources/Support/SystemLibraries/CDNNL", providers: [.apt(["libdnnl-dev"])]),
-    .target(name: "CKernels", path: "Sources/Core/CKernels"),
-    .target(name: "CProcess", dependencies: ["CSodium"], path: "Sources/Support/CProcess"),
-
-    .target(name: "ByzText", path: "Sources/Support/ByzText"),
-    // The square root of a Double is libm's where nothing else has linked it.
-    .target(
-      name: "ByzNumerics", dependencies: ["CKernels"], path: "Sources/Core/ByzNumerics",
-      linkerSettings: [.linkedLibrary("m")]),
-    .target(
-      name: "ByzAggregation", dependencies: ["ByzNumerics", "ByzText", "CKernels"], path: "Sources/Core/ByzAggregation"),
-    .target(name: "ByzSchema", dependencies: ["ByzAggregation", "ByzText"], path: "Sources/Core/ByzSchema"),
-    .target(
-      name: "ByzProtocol",
-      dependencies: ["ByzAggregation", "ByzSchema", "ByzNumerics", "ByzText", "CCrypto", "CKernels"],
-      path: "Sources/Core/ByzProtocol"),
-    .target(
-      name: "ByzAdversary", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzText", "CKernels"],
-      path: "Sources/Core/ByzAdversary"),
-    .target(
-      name: "ByzCAPI",
-      dependencies: ["ByzAdversary", "ByzAggregation", "ByzSchema", "ByzNumerics", "ByzProtocol", "ByzText"],
-      path: "Sources/Tools/ByzCAPI",
-      exclude: ["Linking"],
-      // The library has to work in any Python, so it contains all but the C and C++ libraries.
-      linkerSettings: [
-        .unsafeFlags(["-static-stdlib", "-L", linking, "-Xlinker", "--version-script=\(linking)/exports.map"])
-      ]),
-    .target(
-      name: "ByzSystem",
-      dependencies: ["ByzText", "CProcess", logging, .product(name: "SystemPackage", package: "swift-system")],
-      path: "Sources/Support/ByzSystem"),
-    .target(
-      name: "ByzModels",
-      dependencies: [
-        "ByzSchema", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzText", "CDNNL",
-        "CKernels", "CZlib",
-      ], path: "Sources/Training/ByzModels"),
-    .target(
-      name: "ByzPythonBridge",
-      dependencies: [
-        "ByzAggregation", "ByzSchema", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzText", "ByzModels",
-        "CProcess",
-      ], path: "Sources/Training/ByzPythonBridge", resources: [.copy("../../Python")]),
-    .target(
-      name: "ByzCrypto", dependencies: ["ByzSystem", "ByzProtocol", "ByzText", "CSodium"],
-      path: "Sources/Runtime/ByzCrypto"),
-    .target(
-      name: "ByzTopology",
-      dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzNumerics", "ByzProtocol",
-        "ByzPythonBridge",
-        "ByzSystem", "ByzText", "ByzModels", "CSodium", "Yams",
-      ], path: "Sources/Runtime/ByzTopology"),
-    .target(
-      name: "ByzTransport",
-      dependencies: ["ByzCrypto", "ByzNumerics", "ByzSystem", "ByzProtocol", "CProcess", "CZeroMQ"],
-      path: "Sources/Runtime/ByzTransport"),
-    .target(
-      name: "ByzMetrics",
-      dependencies: [
-        "ByzAggregation", "ByzSchema", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzModels", logging,
-      ], path: "Sources/Runtime/ByzMetrics"),
-    .target(
-      name: "ByzRunStore",
-      dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzMetrics", "ByzNumerics", "ByzProtocol",
-        "ByzPythonBridge", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels", "CZlib",
-        logging,
-      ], path: "Sources/Runtime/ByzRunStore", resources: [.embedInCode("../../Python/byzsgd/VERSION")]),
-    .target(
-      name: "ByzReport",
-      dependencies: [
-        "ByzAggregation", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPythonBridge", "ByzRunStore", "ByzSystem",
-        "ByzText",
-        "ByzTopology", "ByzTransport", "ByzModels",
-      ], path: "Sources/Tools/ByzReport"),
-    .target(
-      name: "ByzNode",
-      dependencies: [
-        "ByzAdversary", "ByzCrypto", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPythonBridge",
-        "ByzRunStore",
-        "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels", logging,
-      ], path: "Sources/Runtime/ByzNode"),
-    .target(
-      name: "ByzLaunch",
-      dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzProtocol", "ByzPythonBridge",
-        "ByzRunStore", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels",
-        "CProcess", "Yams",
-      ], path: "Sources/Tools/ByzLaunch"),
-    .target(
-      name: "ByzSimulation",
-      dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzPythonBridge",
-        "ByzRunStore", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels",
-        .product(name: "HeapModule", package: "swift-collections"),
-      ], path: "Sources/Runtime/ByzSimulation"),
-    .target(
-      name: "ByzSwarm",
-      dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRunStore",
-        "ByzSimulation", "ByzSystem", "ByzText", "ByzTopology", "ByzModels",
-      ], path: "Tests/Benchmarks/ByzSwarm"),
-    .target(
-      name: "ByzSweep",
-      dependencies: [
-        "ByzAdversary", "ByzSchema", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPythonBridge", "ByzRunStore",
-        "ByzReport",
-        "ByzSystem", "ByzText", "ByzTopology", "ByzModels",
-      ], path: "Sources/Tools/ByzSweep"),
-    .target(
-      name: "ByzCommands",
-      dependencies: [
-        "ByzAdversary", "ByzSchema", "ByzCrypto", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzProtocol",
-        "ByzPythonBridge", "ByzRunStore", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem",
-        "ByzText",
-        "ByzTopology", "ByzTransport", "ByzModels", argumentParser, logging,
-      ], path: "Sources/Tools/ByzCommands"),
-    .executableTarget(name: "CLI", dependencies: ["ByzCommands"]),
-    .executableTarget(
-      name: "byzsgd-bench",
-      dependencies: [
-        "ByzAggregation", "ByzCommands", "ByzCrypto", "ByzLaunch", "ByzNumerics", "ByzProtocol",
-        "ByzPythonBridge", "ByzRunStore", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "CZeroMQ",
-        argumentParser,
-      ], path: "Tests/Benchmarks/byzsgd-bench"),
-
-    .testTarget(name: "TestSupport", path: "Tests/Support/TestSupport"),
-    .testTarget(name: "ByzTextTests", dependencies: ["ByzText"], path: "Tests/Support/ByzTextTests"),
-    .testTarget(
-      name: "ByzNumericsTests", dependencies: ["ByzNumerics", "TestSupport"], path: "Tests/Core/ByzNumericsTests"),
-    .testTarget(
-      name: "ByzAggregationTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzText", "CKernels"],
-      path: "Tests/Core/ByzAggregationTests"),
-    .testTarget(
-      name: "ByzProtocolTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol"],
-      path: "Tests/Core/ByzProtocolTests", exclude: ["Transcripts"]
-    ),
-    .testTarget(
-      name: "ByzAdversaryTests",
-      dependencies: ["ByzAdversary", "ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzText"],
-      path: "Tests/Core/ByzAdversaryTests"),
-    .testTarget(
-      name: "ByzSystemTests", dependencies: ["ByzSystem", "TestSupport"], path: "Tests/Support/ByzSystemTests"),
-    .testTarget(
-      name: "ByzModelsTests",
-      dependencies: ["ByzAggregation", "ByzNumerics", "ByzText", "ByzModels", "CZlib", "TestSupport"],
-      path: "Tests/Training/ByzModelsTests"),
-    .testTarget(
-      name: "ByzPythonBridgeTests",
-      dependencies: ["ByzAggregation", "ByzNumerics", "ByzPythonBridge", "ByzText", "ByzModels", "TestSupport"],
-      path: "Tests/Training/ByzPythonBridgeTests"),
-    .testTarget(
-      name: "ByzCryptoTests", dependencies: ["ByzCrypto", "ByzNumerics", "CZeroMQ", "TestSupport"],
-      path: "Tests/Runtime/ByzCryptoTests"),
-    .testTarget(
-      name: "ByzTopologyTests",
-      dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzCrypto", "ByzNode", "ByzNumerics", "ByzProtocol",
-        "ByzPythonBridge",
-        "ByzReport", "ByzText", "ByzTopology", "ByzModels", "TestSupport",
-      ], path: "Tests/Runtime/ByzTopologyTests"),
-    .testTarget(
-      name: "ByzTransportTests",
-      dependencies: [
-        "ByzAggregation", "ByzCrypto", "ByzNumerics", "ByzProtocol", "ByzTransport", "CZeroMQ", "TestSupport",
-      ], path: "Tests/Runtime/ByzTransportTests"),
-    .testTarget(
-      name: "ByzMetricsTests",
-      dependencies: ["ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzModels", "TestSupport"],
-      path: "Tests/Runtime/ByzMetricsTests"),
-    .testTarget(
-      name: "ByzRunStoreTests",
-      dependencies: [
-        "ByzCrypto", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzReport", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzTransport", "ByzModels", "TestSupport",
-      ], path: "Tests/Runtime/ByzRunStoreTests"),
-    .testTarget(
-      name: "ByzReportTests",
-      dependencies: [
-        "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzReport", "ByzSystem", "ByzText", "ByzTopology",
-        "ByzModels", "TestSupport",
-      ], path: "Tests/Tools/ByzReportTests"),
-    .testTarget(
-      name: "ByzNodeTests",
-      dependencies: [
-        "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzSystem", "ByzTopology", "ByzTransport",
-        "TestSupport", logging,
-      ], path: "Tests/Runtime/ByzNodeTests"),
-    .testTarget(
-      name: "ByzLaunchTests",
-      dependencies: [
-        "ByzSchema", "ByzCrypto", "ByzLaunch", "ByzNumerics", "ByzProtocol", "ByzRunStore", "ByzSystem", "ByzTopology",
-        "ByzTransport", "TestSupport",
-      ], path: "Tests/Tools/ByzLaunchTests"),
-    .testTarget(
-      name: "ByzSimulationTests",
-      dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzSchema", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRunStore",
-        "ByzSimulation", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "ByzModels", "TestSupport",
-      ], path: "Tests/Runtime/ByzSimulationTests"),
-    .testTarget(
-      name: "ByzSweepTests",
-      dependencies: ["ByzSchema", "ByzRunStore", "ByzReport", "ByzSweep", "ByzText", "ByzTopology", "TestSupport"],
-      path: "Tests/Tools/ByzSweepTests"),
-    .testTarget(
-      name: "ByzWireTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzTransport"],
-      path: "Tests/Runtime/ByzWireTests"),
-    .testTarget(
-      name: "FuzzingTests", dependencies: fuzzed + ["TestSupport"], path: "Tests/Integration/FuzzingTests",
-      exclude: ["Fuzzer", "Corpus"]),
-    .testTarget(
-      name: "CommandSupport", dependencies: ["ByzCrypto", "ByzProtocol", "ByzRunStore", "TestSupport", "CLI"],
-      path: "Tests/Integration/CommandSupport"),
-    .testTarget(
-      name: "SmokeTests", dependencies: ["ByzRunStore", "CommandSupport", "TestSupport"],
-      path: "Tests/Integration/SmokeTests"),
-
-    .testTarget(
-      name: "SimulatorTierTests", dependencies: ["ByzSimulationTests", "byzsgd-bench"],
-      path: "Tests/Integration/SimulatorTierTests", exclude: ["Pinned"]),
-    .testTarget(
-      name: "ViewerTests", dependencies: ["ByzRunStore", "CommandSupport", "TestSupport"],
-      path: "Tests/Integration/ViewerTests"),
-    .testTarget(
-      name: "CommandTests",
-      dependencies: [
-        "ByzAggregation", "ByzCrypto", "ByzLaunch", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol",
-        "ByzPythonBridge",
-        "ByzRunStore", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzModels", "CSodium", "CZeroMQ",
-        "TestSupport", "CommandSupport", "byzsgd-bench",
-      ], path: "Tests/Integration/CommandTests"),
-  ],
+  targets: modules + (Context.environment["BYZSGD_FUZZ"] == "1" ? [fuzzer] : testTargets),
   swiftLanguageModes: [.v6],
   cxxLanguageStandard: .cxx17
 )
-
-/// The tests of the tiers `commands`, `simulator` and `viewers`. All others are the quick tests.
-let slowTests = ["CommandTests", "SimulatorTierTests", "ViewerTests"]
-
-/// The names of a test target and of its dependencies, including those of the test targets among them.
-@MainActor func targets(neededBy name: String) -> [String] {
-  let dependencies = package.targets.first { $0.name == name && $0.type == .test }?.dependencies ?? []
-  return [name]
-    + dependencies.flatMap { dependency -> [String] in
-      if case .byNameItem(let name, _) = dependency { targets(neededBy: name) } else { [] }
-    }
-}
-
-// SwiftPM compiles all test targets, whichever of them will run. So BYZSGD_TESTS chooses those that the package has:
-// `quick`, `all`, or the name of one.
-switch Context.environment["BYZSGD_TESTS"] ?? "quick" {
-case "all": break
-case "quick": package.targets.removeAll { slowTests.contains($0.name) }
-case let name:
-  let needed = targets(neededBy: name)
-  package.targets.removeAll { $0.type == .test && !needed.contains($0.name) }
-}
-
-// `scripts/fuzz` builds a program that tries what FuzzingTests try, in place of all tests.
-if Context.environment["BYZSGD_FUZZ"] == "1" {
-  package.targets.removeAll { $0.type == .test }
-  package.targets.append(
-    .executableTarget(
-      name: "fuzz", dependencies: fuzzed, path: "Tests/Integration/FuzzingTests",
-      exclude: ["CorpusTests.swift", "Corpus"]))
-}
-
-/// These read topologies, keep records, call the system, and talk to Python and to people, which is fast enough without
-/// optimization. Optimizing them would take longer than building all the rest.
-let unoptimized = [
-  "ByzSchema", "ByzSystem", "ByzPythonBridge", "ByzCrypto", "ByzTopology", "ByzRunStore", "ByzReport",
-  "ByzLaunch",
-  "ByzSwarm", "ByzSweep", "ByzCommands", "CLI",
-]
-
-/// SwiftPM passes `-g` after a target's flags, and the compiler's frontend gets its own flags later still. A debug
-/// build keeps all debug information.
-func debugInformation(_ flag: String) -> SwiftSetting {
-  .unsafeFlags(["-Xfrontend", flag], .when(configuration: .release))
-}
-
-/// `scripts/build` passes `-Onone` to all targets, as there is no other way to pass it to the dependencies. A flag for
-/// the frontend overrides that, but does not imply the optimization across modules that `-O` does.
-let optimization: [SwiftSetting] = [
-  .unsafeFlags(["-O", "-Xfrontend", "-O"]),
-  .unsafeFlags(["-Xfrontend", "-enable-default-cmo"], .when(configuration: .release)),
-]
-let noOptimization: [SwiftSetting] = [.unsafeFlags(["-Onone"])]
-
-/// One compiler process for a target needs the least CPU time.
-let singleProcess = SwiftSetting.unsafeFlags(["-no-emit-module-separately-wmo"], .when(configuration: .release))
-
-for target in package.targets where target.type != .system {
-  if target.type == .test {
-    // The naive versions of the rules would run for longer than it takes to optimize them.
-    target.swiftSettings = target.name == "ByzAggregationTests" ? optimization : noOptimization
-    target.swiftSettings? += [
-      .unsafeFlags(["-index-ignore-system-modules"]), singleProcess, debugInformation("-gnone"),
-    ]
-  } else if target.name.hasPrefix("C") {
-    target.cSettings = [.unsafeFlags(["-O2"])]
-  } else {
-    // Tests train models, which takes too long without optimization. A debug build keeps its assertions.
-    target.swiftSettings = unoptimized.contains(target.name) ? noOptimization : optimization
-    target.swiftSettings? += [
-      // Testable in both configurations, so that `scripts/test` reuses the build of `scripts/run`.
-      .unsafeFlags(["-enable-testing"]),
-      .unsafeFlags(["-assert-config", "Debug"], .when(configuration: .debug)),
-      singleProcess,
-      // Enough for the backtrace of a crash.
-      debugInformation("-gline-tables-only"),
-    ]
-    if target.name == "ByzSimulation" {
-      // These checks at run time would take a tenth of a swarm's time. A debug build keeps them.
-      target.swiftSettings?.append(.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)))
-    }
-  }
-}

@@ -33,7 +33,7 @@ jobs:
           - scripts/test kubernetes
           - scripts/test viewers
           - scripts/setup && swift test
-          - scripts/setup && BYZSGD_TESTS=SimulatorTierTests swift test
+          - scripts/setup && BYZSGD_TESTS=all swift test --filter SimulatorTierTests
           - scripts/setup && scripts/fuzz
           - scripts/sanitize
           - scripts/coverage

@@ -7,20 +7,23 @@ source "$(dirname "${BASH_SOURCE[0]}")/program.sh"
 source "$(dirname "${BASH_SOURCE[0]}")/jobs.sh"
 cd "$root" || exit
 
-# require_tests TESTS: builds `quick`, or the test target of this name, and only what that needs.
+# require_tests quick|all: builds the quick tests, or builds and enables the slow ones, too.
 require_tests() {
-  BYZSGD_TESTS=$1 build_project --product byzsgdPackageTests
+  export BYZSGD_TESTS=$1
+  build_project --product byzsgdPackageTests
   require_files "$build/byzsgdPackageTests.xctest"
   echo "After $SECONDS s: the tests begin." >&2
 }
 
 # swift_tests NAME MODULES [OPTION]...: runs the tests of the modules that match the regular expression MODULES. Prints
-# their failures and their number. `swift test` would build again, with other options.
+# their failures and their number.
+#
+# Without --skip-build, `swift test` would compile everything again. With --ignore-lock, several can run at once.
 swift_tests() {
   local log=$logs/$1.log status=0 selection=(--skip "^(?!($2)\.)")
   echo "Running the $1 tests; their output goes to ${log#"$root/"}." >&2
-  NO_COLOR=1 "$build/byzsgdPackageTests.xctest" --testing-library swift-testing "${selection[@]}" "${@:3}" \
-    >"$log" 2>&1 || status=$?
+  NO_COLOR=1 swift test --configuration release --scratch-path "${build%/*/*}" --skip-build --ignore-lock \
+    --disable-xctest "${selection[@]}" "${@:3}" >"$log" 2>&1 || status=$?
   if [ $status -ne 0 ]; then
     # After a crash, there may be no recorded issue.
     grep --text --after-context=3 '^✘.*recorded an issue' "$log" || tail -n 40 "$log"

@@ -7,10 +7,17 @@ public struct ParameterShape: Hashable, Sendable {
   /// The number of inputs of each output of the layer. It determines the range of the initial values.
   public let fanIn: Int
 
-  public init(name: String, shape: [Int], fanIn: Int) {
+  /// Describes a tensor, as in `ParameterShape("weight", [10, 784])`.
+  ///
+  /// - Parameters:
+  ///   - name: Its name, which is also that in exported files.
+  ///   - shape: Its sizes, each at least 1.
+  ///   - fanIn: At least 1. By default, it is the product of all sizes but the first, or the length of a vector.
+  public init(_ name: String, _ shape: [Int], fanIn: Int? = nil) {
     self.name = name
     self.shape = shape
-    self.fanIn = fanIn
+    // A shape that overflows is rejected with its model.
+    self.fanIn = fanIn ?? shape.dropFirst(shape.count > 1 ? 1 : 0).reduce(1, &*)
   }
 
   /// The number of elements.

@@ -39,4 +39,6 @@ package enum RandomPurpose {
   package static let validation: UInt64 = 18
   /// The training examples that become public.
   package static let publicExamples: UInt64 = 19
+  /// The random choices of a user's Swift model, such as dropout.
+  package static let userModel: UInt64 = 20
 }

@@ -25,7 +25,7 @@ struct InitialModelCheck {
     if topology.isFlowerApp, topology.initialModel == nil { return }
     if topology.initialModel != nil {
       compareWithFirst(model, of: server)
-    } else if step == 0, topology.model.python != nil, gradients.canTellInitialModel {
+    } else if step == 0, topology.model.isUserDefined, gradients.canTellInitialModel {
       compareWithProgram(model, of: server, on: gradients.thread)
     }
   }

@@ -4,7 +4,6 @@ import ByzNode
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge
-import ByzReport
 import ByzRunStore
 import ByzSystem
 import ByzText
@@ -25,7 +24,7 @@ package final class SimulatedRun {
   private var notices: [NodeID: Notice] = [:]
   /// The errors that have ended nodes.
   private var failures: [NodeID: String] = [:]
-  private var progress: RunProgress
+  private let showProgress: () -> Void
   private var now = VirtualTime.start
   private let common = CommonExamples()
   /// By the data directory of a server (nil for the common data), followed by its own arguments.
@@ -38,18 +37,25 @@ package final class SimulatedRun {
   private var validated: [NodeID: ValidatedModel] = [:]
   private var noise: HonestNoise
   private var proofs: [NodeID: [(holder: NodeID, evidence: Evidence)]] = [:]
-  private let interruption = Interruption()
+  private let isInterrupted: () -> Bool
   private var sources: [(node: NodeID, source: any GradientSource)] = []
 
   /// Ends the run after an interruption, or when it cannot complete.
   private struct Stop: Error {}
 
+  /// - Parameters:
+  ///   - isInterrupted: whether to end the run early. It is asked before each event.
+  ///   - showProgress: called after each report of a node, unless `display` is quiet.
   /// - Throws: if the run directory cannot be written.
-  package init(_ topology: Topology, directory: RunDirectory, display: Display) throws {
+  package init(
+    _ topology: Topology, directory: RunDirectory, display: Display, isInterrupted: @escaping () -> Bool = { false },
+    showProgress: @escaping () -> Void = {}
+  ) throws {
     self.topology = topology
     self.directory = directory
     self.display = display
-    progress = RunProgress(of: topology, in: directory)
+    self.isInterrupted = isInterrupted
+    self.showProgress = showProgress
     noise = HonestNoise(in: topology)
     for node in topology.quorums.nodeIDs {
       let clock = NodeClock.virtual { [unowned self] in now.seconds }
@@ -64,7 +70,6 @@ package final class SimulatedRun {
   /// - Parameter trace: receives all events.
   /// - Throws: errors of the disk or the data.
   package func run(trace: ((TraceEvent) throws -> Void)? = nil) throws -> RunSummary {
-    defer { interruption.cancel() }
     let start = ContinuousClock.now
     let simulation = try Simulation(
       of: topology.with { $0.rule = AggregateCache(of: topology.rule) },
@@ -123,10 +128,10 @@ package final class SimulatedRun {
 
   /// Hands the final model to the workers' sources, and lets scripts end: they may still save their models.
   private func endPrograms() {
-    for (node, source) in sources where !interruption.isRaised && ends[node] ?? .finished == .finished {
+    for (node, source) in sources where !isInterrupted() && ends[node] ?? .finished == .finished {
       do {
         if case .finalModel(let parameters, _) = notices[node] { try finish(source, of: node, with: parameters) }
-        try source.awaitEnd { interruption.isRaised }
+        try source.awaitEnd(unless: isInterrupted)
         records[node]?.note(warnings: source.finalWarnings)
       } catch {
         ends[node] = .crashed
@@ -219,7 +224,7 @@ package final class SimulatedRun {
 
 extension SimulatedRun {
   private func note(_ event: TraceEvent) throws {
-    if interruption.isRaised { throw Stop() }
+    if isInterrupted() { throw Stop() }
     if let failure = CustomFunctions.shared.failure { throw failure }
     now = event.time
     let node = event.node
@@ -236,7 +241,7 @@ extension SimulatedRun {
       if let trusted = validated[node].take(ifTrustedBy: report) {
         best[node]?.note(trusted.result, of: trusted.model, step: trusted.step)
       }
-      if !display.isQuiet { progress.show(on: display) }
+      if !display.isQuiet { showProgress() }
     case .notified(let notice):
       notices[node] = notice
       if case .finalModel = notice { records[node]?.noteFinalModel() }

@@ -29,6 +29,9 @@ extension Topology {
 
   private var balanceObstacle: String? {
     if model is AnalyticProblem { return "needs examples with classes, and model.analytic has none; leave it out" }
+    if model is SwiftModel {
+      return "only the code of a Swift model knows its classes; leave it out, and repeat rare ones in trainingExamples"
+    }
     if training.privacy != nil {
       return "cannot be combined with training.privacy: examples of rare classes would be drawn more often than "
         + "epsilon assumes; leave out one of the two"

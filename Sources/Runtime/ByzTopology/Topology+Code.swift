@@ -26,7 +26,9 @@ package struct CodeFile: Hashable, Sendable {
 
 extension Topology {
   /// The field that names the user's program.
-  package var programField: String { "model.\(model.python?.source.key ?? "python")" }
+  package var programField: String {
+    model is SwiftModel ? "model.swift" : "model.\(model.python?.source.key ?? "python")"
+  }
 
   /// The Python files that `nodes` execute, each once.
   ///

@@ -59,15 +59,6 @@ extension ParsableCommand {
   }
 }
 
-extension Error {
-  /// A message with file and reason, which Foundation's errors lack by default.
-  package var inWords: String {
-    guard let error = self as? CocoaError, let path = error.filePath ?? error.url?.path else { return "\(self)" }
-    let reason = (error.underlying as? POSIXError).map { String(cString: strerror($0.code.rawValue)) }
-    return "\(path): \(reason ?? error.localizedDescription)"
-  }
-}
-
 /// Wrong usage or an invalid topology. The exit status is 64.
 package struct UsageFailure: NodeError, CustomStringConvertible {
   package let description: String

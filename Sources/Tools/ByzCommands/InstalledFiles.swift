@@ -1,9 +1,5 @@
+import ByzSystem
 import Foundation
-
-/// The path of this program, which is started again for each node.
-package func runningProgram() throws -> String {
-  try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
-}
 
 /// `path`, or the example of this name that was installed with the program if there is no such file here.
 @Sendable package func pathOrExample(_ path: String) throws -> String {

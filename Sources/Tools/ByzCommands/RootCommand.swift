@@ -8,6 +8,7 @@
 
 import ArgumentParser
 import ByzLaunch
+import ByzModels
 import ByzRunStore
 import ByzSystem
 import ByzText
@@ -20,9 +21,7 @@ package struct RootCommand: ParsableCommand {
     discussion: """
       ByzSGD trains one model on several machines, even if some of them are Byzantine: they may crash, lie or collude. \
       Workers hold the data, and servers each keep a copy of the model. A YAML file, the topology, describes the model \
-      and these nodes. To train an installed example, run:
-
-        \(executableName) launch topologies/mnist.yaml
+      and these nodes. \(firstCommand)
       """,
     version: """
       \(Version.current)
@@ -57,6 +56,14 @@ package struct RootCommand: ParsableCommand {
       CommandGroup(
         name: "Study", subcommands: [SimulateCommand.self, FaultsCommand.self, AttackCommand.self, SweepCommand.self]),
     ])
+
+  private static var firstCommand: String {
+    guard let model = SwiftModel.compiled else {
+      return "To train an installed example, run:\n\n  \(executableName) launch topologies/mnist.yaml"
+    }
+    return "To train the model in this executable, write 'model: {swift: \(model.name)}' there, and run:\n\n"
+      + "  \(executableName) launch topology.yaml"
+  }
 
   package init() {}
 

@@ -12,21 +12,21 @@ struct SweptCode {
   private var copies: [[CodeFile]: (digest: String, root: String)] = [:]
   private let topologyPath: String
   /// The digests of the package `byzsgd`, which nodes also execute.
-  private let library: String
+  private var library = ""
+  private let executable: String
 
   /// - Parameter executable: the program `byzsgd`, which has the package beside it.
   init(topologyPath: String, executable: String) {
     self.topologyPath = topologyPath
-    let package = "\(parentDirectory(of: executable))/byzsgd_ByzPythonBridge.resources/Python/byzsgd"
-    let names = (try? FileManager.default.subpathsOfDirectory(atPath: package)) ?? []
-    let modules = names.filter { $0.hasSuffix(".py") }.sorted()
-    library = modules.compactMap { FileManager.default.contents(atPath: "\(package)/\($0)") }.map(digest).joined()
+    self.executable = executable
   }
 
   /// Copies the code of `topology`, to which the user has consented, unless another run has the same.
   mutating func add(_ topology: Topology) throws {
     let code = topology.code()
     guard !code.isEmpty, copies[code] == nil else { return }
+    let modules = try PythonPackage(beside: executable).modules()
+    library = try modules.map { digest(of: try Data(contentsOf: URL(filePath: $0))) }.joined()
     let programs = try ProgramFiles.read(code, in: topology, at: topologyPath)
     let root = try makeTemporaryDirectory()
     for program in programs { try program.write(to: root + program.directory) }

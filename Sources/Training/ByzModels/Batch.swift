@@ -45,13 +45,19 @@ struct BatchSampler: Sendable {
     }
   }
 
-  private func generator(step: Int, draw: Int) -> SeededGenerator {
-    SeededGenerator(seed: seed, path: [RandomPurpose.batch, UInt64(worker), UInt64(step), UInt64(draw)])
+  /// The seed for the random choices that a user's model makes on this batch.
+  func modelSeed(step: Int, draw: Int) -> UInt64 {
+    var generator = generator(step: step, draw: draw, purpose: RandomPurpose.userModel)
+    return generator.next()
+  }
+
+  private func generator(step: Int, draw: Int, purpose: UInt64 = RandomPurpose.batch) -> SeededGenerator {
+    SeededGenerator(seed: seed, path: [purpose, UInt64(worker), UInt64(step), UInt64(draw)])
   }
 }
 
 /// Examples in the format of a model. Memory is reused for later batches.
-struct Batch: Sendable {
+struct ImageBatch: Sendable {
   /// The loss whose gradient is computed. `Poison` defines the margin loss.
   enum Objective: Equatable {
     case crossEntropy

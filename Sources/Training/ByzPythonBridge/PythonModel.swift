@@ -109,12 +109,9 @@ package struct PythonModel: Hashable, Sendable {
   /// The fields of the section `model` that describe what the program trains. Empty if that is unknown.
   package var descriptionFields: [String] {
     guard let description else { return [] }
-    func list(_ tensors: some Sequence<ParameterShape>) -> String {
-      "{\(tensors.map { "\($0.name.yamlScalar): \($0.shape)" }.joined(separator: ", "))}"
-    }
     return (description.hasOwnOptimizer ? ["optimizer: own"] : []) + (loop == .script ? ["loop: own"] : []) + [
-      "loss: \(description.loss.yamlScalar)", "tensors: \(list(tensors.dropLast(description.statistics)))",
-      "statistics: \(list(tensors.suffix(description.statistics)))",
+      "loss: \(description.loss.yamlScalar)", "tensors: \(tensors.dropLast(description.statistics).yaml)",
+      "statistics: \(tensors.suffix(description.statistics).yaml)",
     ] + description.names.yaml
   }
 
@@ -141,6 +138,9 @@ package struct PythonModel: Hashable, Sendable {
 extension Workload {
   /// This workload as a user's Python program, with its arguments, data and description; nil if it is built in.
   package var python: PythonModel? { self as? PythonModel }
+
+  /// Whether a user has written the model, in Python or in Swift. Its code may then have errors, or differ by host.
+  package var isUserDefined: Bool { python != nil || self is SwiftModel }
 
   /// The path of the user's program; empty if the workload is built in.
   package var sources: [String] { python.map { [$0.program.path] } ?? [] }
@@ -322,9 +322,9 @@ extension PythonModel: WorkloadKind {
           "has no effect without tensors; leave it out, or run \(executableName) describe, which writes all of them")
       }
     } else {
-      let statistics = shapes(in: model["statistics"])
+      let statistics = model["statistics"].tensors()
       description = PythonDescription(
-        tensors: shapes(in: model["tensors"]) + statistics, statistics: statistics.count,
+        tensors: model["tensors"].tensors() + statistics, statistics: statistics.count,
         loss: model["loss"].text() ?? "loss",
         hasOwnOptimizer: model["optimizer"].choice(of: [("own", true)]) ?? false,
         loop: model["loop"].choice(of: [("own", TrainingLoop.script)]) ?? .node)
@@ -348,14 +348,6 @@ extension PythonModel: WorkloadKind {
     if path.hasSuffix(".py") { return .file(path) }
     return model["python"].fail(
       "must be a Python program, whose name ends in .py, not '\(path.shown())'; a Flower app goes into model.flower")
-  }
-
-  private static func shapes(in field: Field) -> [ParameterShape] {
-    field.entries(wanted: "shapes by name, such as {weight: [10, 784]}").map { entry in
-      let lengths = field.member(entry).items() ?? []
-      return ParameterShape(
-        name: entry.key, shape: lengths.map { $0.integer(in: 1...Int(Int32.max), defaultValue: 1) }, fanIn: 1)
-    }
   }
 
   package func check(_ model: Section<String>, workers: Int) {}

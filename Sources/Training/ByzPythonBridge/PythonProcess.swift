@@ -144,15 +144,12 @@ final class PythonProcess {
     return environment["BYZSGD_PYTHON"] ?? environment["VIRTUAL_ENV"].map { "\($0)/bin/python3" } ?? "python3"
   }
 
-  private static func executableDirectory() throws -> String {
-    let program = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
-    return URL(filePath: program).deletingLastPathComponent().path
-  }
-
   /// `variables`, or those of this process, without the libraries that were copied to this host with the executable.
   static func withoutOwnLibraries(_ variables: [String: String]? = nil) -> [String: String] {
     var variables = variables ?? ProcessInfo.processInfo.environment
-    guard let directory = try? executableDirectory(), let path = variables["LD_LIBRARY_PATH"] else { return variables }
+    guard let directory = try? parentDirectory(of: runningProgram()), let path = variables["LD_LIBRARY_PATH"] else {
+      return variables
+    }
     variables["LD_LIBRARY_PATH"] = libraryPath(path, without: "\(directory)/lib")
     return variables
   }
@@ -162,15 +159,7 @@ final class PythonProcess {
     path == own ? nil : String(path.trimmingPrefix("\(own):"))
   }
 
-  static func package() throws -> String {
-    let package = try executableDirectory() + "/byzsgd_ByzPythonBridge.resources/Python/byzsgd"
-    guard FileManager.default.fileExists(atPath: package) else {
-      throw PythonError(
-        program: package,
-        problem: "is missing; copy the directory byzsgd_ByzPythonBridge.resources together with the program")
-    }
-    return package
-  }
+  static func package() throws -> String { try PythonPackage(beside: runningProgram()).path }
 
   /// - Parameters:
   ///   - files: paths whose descriptors precede the request, each with a space. A sandbox cannot open them.

@@ -256,30 +256,8 @@ struct PythonDescription: Hashable, Sendable {
   var dimension: Int { tensors.dimension }
   var statisticTensors: ArraySlice<ParameterShape> { tensors.suffix(statistics) }
 
-  /// More elements than fit into any host's memory.
-  private static let maxElements = 1e11
-
-  /// About the maximum length of a key in YAML. The run's topology contains the names.
-  private static let maxKeyLength = 1000
-
   /// Why the description is invalid, as the end of a sentence; nil if it is valid.
-  var problem: String? {
-    let elements = tensors.reduce(0) { $0 + $1.shape.reduce(1.0) { $0 * Double($1) } }
-    if tensors.count <= statistics || tensors.contains(where: { $0.shape.contains { $0 < 1 } }) {
-      return "must include a trained tensor, and each needs at least one element"
-    }
-    if tensors.contains(where: { $0.shape.contains { $0 > Int32.max } }) {
-      return "must have no dimension above \(Int32.max)"
-    }
-    var names: Set<String> = []
-    if let second = tensors.first(where: { !names.insert($0.name).inserted }) {
-      return "must have unique names, and two tensors are called '\(second.name.shown())'"
-    }
-    if let long = tensors.first(where: { $0.name.yamlScalar.unicodeScalars.count > Self.maxKeyLength }) {
-      return "must have shorter names than '\(long.name.shown())'"
-    }
-    return elements <= Self.maxElements ? nil : "must fit into memory, and not have more than 1e11 elements"
-  }
+  var problem: String? { tensors.problem(statistics: statistics) }
 
   /// How another description differs, as a sentence about its program; nil if it does not.
   func difference(from other: PythonDescription) -> String? {
@@ -309,8 +287,8 @@ extension PythonDescription: Decodable {
   /// Accepts invalid values, which `problem` reports.
   init(from decoder: any Decoder) throws {
     let fields = try decoder.container(keyedBy: Key.self)
-    let trained = try fields.decode([ParameterShape].self, forKey: .tensors)
-    let statistics = try fields.decode([ParameterShape].self, forKey: .statistics)
+    let trained = try fields.decode([DescribedTensor].self, forKey: .tensors).map(\.shape)
+    let statistics = try fields.decode([DescribedTensor].self, forKey: .statistics).map(\.shape)
     self.init(
       tensors: trained + statistics, statistics: statistics.count, loss: try fields.decode(String.self, forKey: .loss),
       hasOwnOptimizer: try fields.decodeIfPresent(Bool.self, forKey: .hasOwnOptimizer) ?? false,
@@ -319,13 +297,17 @@ extension PythonDescription: Decodable {
   }
 }
 
-extension ParameterShape: Decodable {
-  /// Decodes `[name, [size, ...]]`.
-  package init(from decoder: any Decoder) throws {
-    var parts = try decoder.unkeyedContainer()
-    self.init(name: try parts.decode(String.self), shape: try parts.decode([Int].self), fanIn: 1)
-  }
+/// A tensor as a program describes it: `[name, [size, ...]]`.
+private struct DescribedTensor: Decodable {
+  let shape: ParameterShape
 
+  init(from decoder: any Decoder) throws {
+    var parts = try decoder.unkeyedContainer()
+    shape = try ParameterShape(parts.decode(String.self), parts.decode([Int].self), fanIn: 1)
+  }
+}
+
+extension ParameterShape {
   fileprivate var text: String { "\(name) \(shape)" }
 }
 

@@ -7,6 +7,7 @@
 
 import ArgumentParser
 import ByzCommands
+import ByzSystem
 import Foundation
 
 /// The developers' program, with benchmarks and searches for bugs. It is not shipped.

@@ -7,7 +7,7 @@ import Testing
 
 /// A hidden layer of two units with three inputs, and one output.
 struct DarkInputTests {
-  private let tensors = [[2, 3], [2], [1, 2]].map { ParameterShape(name: "", shape: $0, fanIn: 1) }
+  private let tensors = [[2, 3], [2], [1, 2]].map { ParameterShape("", $0, fanIn: 1) }
   private let model = Vector([0, 0, 0, 0, 0, 0, 0, 0, 1, -1])
   /// The inputs are -2, -1 and 1. The mean is positive everywhere.
   private let honest = [-2, -1, 0, 1, 2].map { (slope: Float) in

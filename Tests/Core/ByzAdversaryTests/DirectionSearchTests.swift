@@ -158,7 +158,7 @@ import Testing
 
   @Test func hiddenLayersAreFoundByShapes() {
     func layers(_ shapes: [[Int]]) -> [HiddenLayer] {
-      HiddenLayer.all(in: shapes.map { ParameterShape(name: "", shape: $0, fanIn: 1) })
+      HiddenLayer.all(in: shapes.map { ParameterShape("", $0, fanIn: 1) })
     }
     #expect(layers([[10, 784], [10]]).isEmpty)
     #expect(layers([[3, 4], [3], [2, 3], [2]]) == [HiddenLayer(units: 3, inputs: 4, start: 0, outgoing: 15)])

@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Searches for the worst case of a small problem, as users start them.
-@Suite(.serialized) struct AttackTests {
+@Suite(.slow, .serialized) struct AttackTests {
   private let temporary = TemporaryDirectory()
   private var directory: String { temporary["attack"] }
 

@@ -7,7 +7,7 @@ import Testing
 @testable import byzsgd_bench
 
 /// Checks that the results of the benchmarks are consistent. Their values depend on the host.
-@Suite(.serialized) struct BenchTests {
+@Suite(.slow, .serialized) struct BenchTests {
   private let topology = "\(Repository.root)/topologies/quadratic.yaml"
 
   private func bench(_ arguments: [String]) throws -> Program.Result {

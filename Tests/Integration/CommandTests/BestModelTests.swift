@@ -5,7 +5,7 @@ import Testing
 
 @testable import CommandSupport
 
-@Suite(.serialized) struct BestModelTests {
+@Suite(.slow, .serialized) struct BestModelTests {
   /// The learning rate rises until it is too high, so the last model is bad. Busy servers may skip any
   /// evaluation but the first, so they keep all models.
   private static let topology = """

@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// `byzsgd collect` on the files of a real run.
-@Suite(.serialized) struct CollectTests {
+@Suite(.slow, .serialized) struct CollectTests {
   let quadratic = "\(Repository.root)/topologies/quadratic.yaml"
   let directory = TemporaryDirectory()
   let options = ["--set", "training.steps=20", "--set", "faults={}"]

@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Commands need n - f hosts, and bring the others to the run's desired state later.
-@Suite(.serialized) struct DesiredStateTests {
+@Suite(.slow, .serialized) struct DesiredStateTests {
   /// Many parameters make steps slow.
   private let endless = ["--detach", "--set", "training.steps=1000000", "--set", "model.dimension=100000"]
 

@@ -7,7 +7,7 @@ import Testing
 @testable import CommandSupport
 
 /// What happens to nodes around the last step changes neither the outcome nor the exit status.
-@Suite(.serialized) struct EndOfRunTests {
+@Suite(.slow, .serialized) struct EndOfRunTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
 

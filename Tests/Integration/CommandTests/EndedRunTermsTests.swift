@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// A site's nodes have completed their run.
-@Suite struct EndedRunTermsTests {
+@Suite(.slow) struct EndedRunTermsTests {
   private let root = TemporaryDirectory()
   private var topology: String { root["topology.yaml"] }
 

@@ -6,7 +6,7 @@ import Testing
 
 /// Faults in real processes, on a problem that needs no data: 5 servers and 7 workers, of which 1 and 2 may be
 /// Byzantine.
-@Suite(.serialized) struct FaultRunTests {
+@Suite(.slow, .serialized) struct FaultRunTests {
   let directory = TemporaryDirectory()
   var files: RunFiles { RunFiles(path: directory["run"]) }
 

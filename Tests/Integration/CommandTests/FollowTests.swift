@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Runs that continue without their launcher.
-@Suite(.serialized) struct FollowTests {
+@Suite(.slow, .serialized) struct FollowTests {
   /// Follows the run until it makes steps, so that the logs of its nodes are copied.
   private func startedFollower(of hosts: Hosts) throws -> Running {
     let follower = try hosts.follow()

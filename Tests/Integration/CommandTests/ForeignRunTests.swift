@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// Commands and notebooks that read an untrusted run directory.
-@Suite(.timeLimit(.minutes(10))) struct ForeignRunTests {
+@Suite(.slow, .timeLimit(.minutes(10))) struct ForeignRunTests {
   private let temporary = TemporaryDirectory()
   private var run: String { temporary["run"] }
 

@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// Runs that end with a bad model, and succeed once the remedy for their finding is applied.
-@Suite struct HarmAdviceTests {
+@Suite(.slow) struct HarmAdviceTests {
   private let directory = TemporaryDirectory()
 
   private func summary(of arguments: String..., in name: String) throws -> RunSummary {

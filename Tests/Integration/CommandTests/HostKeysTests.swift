@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// Which host gets which secret keys, and for how long.
-@Suite(.serialized) struct HostKeysTests {
+@Suite(.slow, .serialized) struct HostKeysTests {
   private func permissions(_ path: String) throws -> Int? {
     try FileManager.default.attributesOfItem(atPath: path)[.posixPermissions] as? Int
   }

@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// What runs on other hosts is what runs here.
-@Suite(.serialized) struct HostProgramTests {
+@Suite(.slow, .serialized) struct HostProgramTests {
   private let hosts: Hosts
   private var directory: TemporaryDirectory { hosts.directory }
   private let python = Python.interpreter

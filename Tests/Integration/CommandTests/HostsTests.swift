@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Runs on hosts behind a script in place of ssh. scripts/test hosts uses a real one.
-@Suite(.serialized) struct HostsTests {
+@Suite(.slow, .serialized) struct HostsTests {
   private let short = "training.steps=40"
 
   /// Meanwhile, each node serves its metrics.

@@ -7,7 +7,7 @@ import Testing
 @testable import CommandSupport
 
 /// Real nodes fail, and the first line about that names the right one.
-@Suite(.serialized) struct IncidentTests {
+@Suite(.slow, .serialized) struct IncidentTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
 

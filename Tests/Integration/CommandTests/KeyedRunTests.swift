@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Runs with keys, whose topology says nothing about signatures.
-@Suite struct KeyedRunTests {
+@Suite(.slow) struct KeyedRunTests {
   private let directory = TemporaryDirectory()
   private let topology: String
 

@@ -8,7 +8,7 @@ import Testing
 @testable import CommandSupport
 
 /// `byzsgd keys`, `byzsgd init`, and the keys of `byzsgd node`, by hand as users do.
-@Suite struct KeysTests {
+@Suite(.slow) struct KeysTests {
   let directory = TemporaryDirectory()
   var topology: String { directory["topology.yaml"] }
 
@@ -142,7 +142,7 @@ import Testing
   }
 }
 
-@Suite struct InitTests {
+@Suite(.slow) struct InitTests {
   let directory = TemporaryDirectory()
   var path: String { directory["topology.yaml"] }
 

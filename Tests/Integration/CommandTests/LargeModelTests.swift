@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Runs whose vectors are files. A small budget makes that so for a model that is quick to train.
-@Suite(.serialized) struct LargeModelTests {
+@Suite(.slow, .serialized) struct LargeModelTests {
   private let directory = TemporaryDirectory()
 
   /// - Parameter budget: empty for vectors in ordinary memory.

@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// Short runs in real processes.
-@Suite(.serialized) struct LaunchTests {
+@Suite(.slow, .serialized) struct LaunchTests {
   let mnist = "\(Repository.root)/topologies/mnist.yaml"
   let directory = TemporaryDirectory()
   var files: RunFiles { RunFiles(path: directory["run"]) }

@@ -1,9 +1,10 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
-@Suite struct LoginShellTests {
+@Suite(.slow) struct LoginShellTests {
   /// The command that copies this program to a host has quotes and several lines.
   @Test(arguments: ["sh", "tcsh", "fish", "zsh"]) func wordsAreQuotedForEveryLoginShell(shell: String) throws {
     let words = [

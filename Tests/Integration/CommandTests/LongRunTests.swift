@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// Runs that are too long for their files to keep everything.
-@Suite(.serialized) struct LongRunTests {
+@Suite(.slow, .serialized) struct LongRunTests {
   /// The worker prints 22 MB, so its log is trimmed several times while the launcher follows it.
   @Test func filesAreBoundedAndCopied() throws {
     let hosts = try Hosts()

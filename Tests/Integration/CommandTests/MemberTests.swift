@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// Large sites, sites' own measurements, and members that change.
-@Suite(.serialized) struct MemberTests {
+@Suite(.slow, .serialized) struct MemberTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
 

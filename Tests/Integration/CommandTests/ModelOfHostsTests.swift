@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// A run on other hosts leaves a model to export.
-@Suite(.serialized) struct ModelOfHostsTests {
+@Suite(.slow, .serialized) struct ModelOfHostsTests {
   private static let environment = ProcessInfo.processInfo.environment
   private let endless = "training.steps=1000000"
 

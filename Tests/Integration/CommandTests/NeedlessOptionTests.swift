@@ -4,7 +4,7 @@ import Testing
 @testable import CommandSupport
 
 /// Options that would have no effect are refused.
-@Suite struct NeedlessOptionTests {
+@Suite(.slow) struct NeedlessOptionTests {
   private static let topology = "\(Repository.root)/topologies/quadratic.yaml"
 
   @Test(arguments: [

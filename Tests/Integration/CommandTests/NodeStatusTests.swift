@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// A node's exit status says whether a restart can help.
-@Suite struct NodeStatusTests {
+@Suite(.slow) struct NodeStatusTests {
   private let directory = TemporaryDirectory()
   private let topology: String
 

@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// A site that starts its nodes without a launcher. The program raises an error, which shows that it was started.
-@Suite struct NodeTermsTests {
+@Suite(.slow) struct NodeTermsTests {
   private let root = TemporaryDirectory()
   private let started = "the program has started"
 

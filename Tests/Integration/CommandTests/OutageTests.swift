@@ -1,11 +1,12 @@
 import ByzRunStore
 import Foundation
+import TestSupport
 import Testing
 
 @testable import CommandSupport
 
 /// Nodes on other hosts do not depend on their launcher. scripts/test hosts cuts real links.
-@Suite(.serialized) struct OutageTests {
+@Suite(.slow, .serialized) struct OutageTests {
   /// Many parameters make steps slow, so that the launcher on a busy host keeps up.
   private func launchEndless(_ hosts: Hosts) throws -> Running {
     let run = try hosts.launch("--set", "training.steps=1000000", "--set", "model.dimension=100000")

@@ -8,7 +8,7 @@ import Testing
 @testable import CommandSupport
 
 /// Runs with Python models.
-@Suite(.serialized) struct OwnModelTests {
+@Suite(.slow, .serialized) struct OwnModelTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
   private let digits = "\(Repository.root)/topologies/examples/digits"

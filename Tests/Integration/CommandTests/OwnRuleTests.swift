@@ -4,7 +4,7 @@ import Testing
 
 @testable import CommandSupport
 
-@Suite(.needsNumPy) struct OwnRuleTests {
+@Suite(.slow, .needsNumPy) struct OwnRuleTests {
   private let temporary = TemporaryDirectory()
 
   /// Simulates ten steps of five servers with the class `Rule` in `code`, whose assertions fail the run.

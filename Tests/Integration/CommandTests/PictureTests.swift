@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Pages, reports and metrics of runs.
-@Suite(.serialized) struct PictureTests {
+@Suite(.slow, .serialized) struct PictureTests {
   @Test func aRunIsShownBesideItselfWithoutAttack() throws {
     let directory = TemporaryDirectory()
     let simulate = "simulate '\(Repository.root)/topologies/quadratic.yaml' --set training.steps=20"

@@ -7,7 +7,7 @@ import Testing
 
 /// What nodes tell a program, and what they make of its answers. A stand-in for Python speaks the protocol, and logs
 /// each task with its worker, BYZSGD_PROCESSES, `reproducible` and the arguments.
-@Suite(.serialized) struct ProgramStartTests {
+@Suite(.slow, .serialized) struct ProgramStartTests {
   private let directory = TemporaryDirectory()
   private let files: RunFiles
   private let python, program, topology: String

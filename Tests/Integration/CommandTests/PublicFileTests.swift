@@ -4,7 +4,7 @@ import Testing
 @testable import CommandSupport
 
 /// Where the file of `training.public_examples` goes, and where it does not count.
-@Suite struct PublicFileTests {
+@Suite(.slow) struct PublicFileTests {
   /// The public examples contradict the site's own.
   private static let program = """
     import byzsgd, torch

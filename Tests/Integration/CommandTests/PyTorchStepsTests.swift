@@ -11,7 +11,7 @@ import Testing
 @testable import ByzNode
 
 /// Local steps that PyTorch takes itself.
-@Suite struct PyTorchStepsTests {
+@Suite(.slow) struct PyTorchStepsTests {
   /// Hides that a source can take local steps itself.
   private struct OneByOne: GradientSource {
     let source: any GradientSource

@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// Nodes that are started by hand, always with the same command, as a supervisor does.
-@Suite(.serialized) final class RecoveryTests {
+@Suite(.slow, .serialized) final class RecoveryTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
   /// server-4 and worker-3 never start, like attackers that are silent.

@@ -7,7 +7,7 @@ import Testing
 @testable import CommandSupport
 
 /// Nodes that are killed, stopped and restarted during a run.
-@Suite(.serialized) struct RestartTests {
+@Suite(.slow, .serialized) struct RestartTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
   private let servers = (0..<5).map { "server-\($0)" }

@@ -7,7 +7,7 @@ import Testing
 @testable import CommandSupport
 
 /// Stopped runs that are resumed.
-@Suite(.serialized) struct ResumeTests {
+@Suite(.slow, .serialized) struct ResumeTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
   private let nodes = (0..<5).map { "server-\($0)" } + (0..<7).map { "worker-\($0)" }

@@ -7,7 +7,7 @@ import Testing
 @testable import CommandSupport
 
 /// Runs with signed vectors.
-@Suite(.serialized) struct SignedRunTests {
+@Suite(.slow, .serialized) struct SignedRunTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
 

@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// Simulated runs and swarm tests as users start them.
-@Suite(.serialized) struct SimulateTests {
+@Suite(.slow, .serialized) struct SimulateTests {
   let directory = TemporaryDirectory()
   var files: RunFiles { RunFiles(path: directory["run"]) }
 

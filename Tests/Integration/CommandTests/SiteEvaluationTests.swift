@@ -4,7 +4,7 @@ import Testing
 
 @testable import CommandSupport
 
-@Suite struct SiteEvaluationTests {
+@Suite(.slow) struct SiteEvaluationTests {
   /// Estimates the mean of numbers, which is 5 at worker-2 and 0 at the others.
   private static let program = """
     import byzsgd, numpy as np

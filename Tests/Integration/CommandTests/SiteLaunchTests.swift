@@ -7,7 +7,7 @@ import Testing
 @testable import CommandSupport
 
 /// `launch --site` at sites that each have their own directory. beta has only a worker, and gamma is hostile.
-@Suite struct SiteLaunchTests {
+@Suite(.slow) struct SiteLaunchTests {
   private let root = TemporaryDirectory()
   private let sites = ["alpha", "beta", "gamma"]
 

@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// An honest worker that needs longer than the others, in real processes.
-@Suite(.serialized) struct SlowSiteTests {
+@Suite(.slow, .serialized) struct SlowSiteTests {
   /// The run completes without the data of this worker. Its log, the summary and the page explain why.
   @Test func aSlowSiteLearnsThatItsDataHardlyCounted() throws {
     let directory = TemporaryDirectory()

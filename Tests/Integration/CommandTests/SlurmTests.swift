@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Runs in an allocation, with scripts in place of the programs of Slurm. scripts/test hosts uses real ones.
-@Suite struct SlurmTests {
+@Suite(.slow) struct SlurmTests {
   private let directory = TemporaryDirectory()
   /// Addresses of this host that are not in use.
   private let network = "127.\(Int.random(in: 1...254)).\(Int.random(in: 0...255))"

@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Sweeps over small grids, as users start them.
-@Suite(.serialized) struct SweepTests {
+@Suite(.slow, .serialized) struct SweepTests {
   let temporary = TemporaryDirectory()
   /// The default directory for sweeps.
   var directory: String { temporary["sweep"] }

@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Synchronous runs in real processes.
-@Suite(.serialized) struct SynchronousRunTests {
+@Suite(.slow, .serialized) struct SynchronousRunTests {
   let directory = TemporaryDirectory()
   var files: RunFiles { RunFiles(path: directory["run"]) }
 

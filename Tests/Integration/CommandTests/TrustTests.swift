@@ -7,7 +7,7 @@ import Testing
 
 /// Topologies, run directories and proofs from an attacker. Commands must not execute, read or send files that the user
 /// has not named, and must not wait forever.
-@Suite(.serialized) struct TrustTests {
+@Suite(.slow, .serialized) struct TrustTests {
   private let directory = TemporaryDirectory()
   /// The user's files: programs that create the file `ran` when they are executed, data, and files that must not
   /// change.

@@ -4,7 +4,7 @@ import Testing
 
 @testable import CommandSupport
 
-@Suite struct UnreachableServerTests {
+@Suite(.slow) struct UnreachableServerTests {
   /// Server-0 is the hardest case: all other nodes should connect to it.
   @Test(arguments: ["agreed", "paper"]) func followsTheRunAndSaysWhatItLacks(kind: String) throws {
     let hosts = try Hosts(keys: "keys")

@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Commands on a file system without locks.
-@Suite(.serialized, .timeLimit(.minutes(10))) struct WithoutLocksTests {
+@Suite(.slow, .serialized, .timeLimit(.minutes(10))) struct WithoutLocksTests {
   private let directory = TemporaryDirectory()
   private let files: RunFiles
   private let topology: String

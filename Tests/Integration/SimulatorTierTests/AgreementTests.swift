@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
@@ -7,7 +8,7 @@ import Testing
 @testable import ByzSwarm
 
 /// What agreed inputs change for attackers. Each test also shows its attack without them.
-@Suite struct AgreementTests {
+@Suite(.slow) struct AgreementTests {
   private struct Outcome {
     /// The steps in which honest servers had different models.
     var unequalSteps: [Int] = []

@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
@@ -7,7 +8,7 @@ import Testing
 @testable import ByzSwarm
 
 /// Attempts to hide equivocation. Each succeeds if the machines have the matching bug.
-@Suite struct EvasionTests {
+@Suite(.slow) struct EvasionTests {
   struct Attempt: CustomTestStringConvertible, Sendable {
     let bug: PlantedBug
     let faults: String

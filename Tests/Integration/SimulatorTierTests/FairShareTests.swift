@@ -3,6 +3,7 @@ import ByzAggregation
 import ByzModels
 import ByzProtocol
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
@@ -10,7 +11,7 @@ import Testing
 @testable import ByzSwarm
 
 /// One server and two workers, as many as declared, that waste the time or bandwidth of the others.
-@Suite struct FairShareTests {
+@Suite(.slow) struct FairShareTests {
   private static let greedy: [NodeID] = [.server(4), .worker(5), .worker(6)]
 
   private static func topology(

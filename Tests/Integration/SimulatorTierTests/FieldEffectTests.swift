@@ -1,5 +1,6 @@
 import ByzSchema
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
@@ -8,7 +9,7 @@ import Testing
 
 /// Every field of a topology must change a run. The topology's digest cannot show this, since it also covers fields
 /// that a run ignores.
-@Suite struct FieldEffectTests {
+@Suite(.slow) struct FieldEffectTests {
   /// Steps take about 22 ms, and every timer fires within the run.
   private static let text = """
     model: {analytic: quadratic, dimension: 3}

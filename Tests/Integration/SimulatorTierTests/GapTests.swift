@@ -1,13 +1,14 @@
 import ByzProtocol
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
 @testable import ByzSwarm
 
 /// The swarm's scenarios, with all their faults, among nodes whose ids have gaps.
-@Suite struct GapSwarmTests {
+@Suite(.slow) struct GapSwarmTests {
   /// `BYZSGD_GAP_SCENARIOS=300` tries more of each kind.
   private static let count = ProcessInfo.processInfo.environment["BYZSGD_GAP_SCENARIOS"].flatMap { UInt64($0) } ?? 8
 

@@ -1,5 +1,6 @@
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
@@ -8,7 +9,7 @@ import Testing
 
 /// Reduced scenarios that once showed a bug. They are files, so that changes of the random scenarios do not affect
 /// them.
-@Suite struct PinnedTests {
+@Suite(.slow) struct PinnedTests {
   private static let directory = URL(filePath: #filePath).deletingLastPathComponent().path + "/Pinned"
 
   private static let names = ((try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? [])

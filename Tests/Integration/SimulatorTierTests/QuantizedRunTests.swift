@@ -1,12 +1,13 @@
 import ByzProtocol
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
 @testable import ByzSwarm
 
 /// The bytes of runs with `int8` and `int4`. The invariants check that workers have the servers' bits.
-@Suite struct QuantizedRunTests {
+@Suite(.slow) struct QuantizedRunTests {
   private static let steps = 50
 
   /// What honest nodes send in an average step between the first and the last model, in models.

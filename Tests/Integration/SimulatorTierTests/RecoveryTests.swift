@@ -2,6 +2,7 @@ import ByzAdversary
 import ByzProtocol
 import ByzText
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
@@ -9,7 +10,7 @@ import Testing
 @testable import ByzSwarm
 
 /// Runs in which more nodes restart than may fail, under the same name.
-@Suite struct RecoveryTests {
+@Suite(.slow) struct RecoveryTests {
   private static let all = Quorums(servers: (5, 1), workers: (4, 1)).nodeIDs
 
   /// A run of 60 steps of a little more than `gradient` milliseconds, with checkpoints every 10 steps.

@@ -4,13 +4,14 @@ import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
 @testable import ByzSimulationTests
 
 /// The default rule undoes most of a gather's move. That must not drive honest servers apart.
-@Suite struct RuleMemoryTests {
+@Suite(.slow) struct RuleMemoryTests {
   /// The largest distance between two servers' models in the step before each gather.
   private func spreads(workers: Int, grace: Int, faults: [NodeID: FaultSpecification] = [:]) -> [Double] {
     let steps = 1_000

@@ -1,13 +1,14 @@
 import ByzAdversary
 import ByzProtocol
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
 @testable import ByzSimulationTests
 @testable import ByzSwarm
 
-@Suite struct ScenarioTests {
+@Suite(.slow) struct ScenarioTests {
   private static let scenarios = (0..<2000).map { Swarm.scenario(seed: $0) }
 
   @Test func everyScenarioKeepsToTheDeclaredBounds() {

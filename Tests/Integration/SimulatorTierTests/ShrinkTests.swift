@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
@@ -7,7 +8,7 @@ import Testing
 @testable import ByzSwarm
 
 /// Reduced scenarios of planted bugs.
-@Suite struct ShrinkTests {
+@Suite(.slow) struct ShrinkTests {
   /// The first scenario that finds `bug`.
   private func finding(of bug: PlantedBug) throws -> Swarm.Finding {
     for seed in 0..<200 as Range<UInt64> {

@@ -1,12 +1,13 @@
 import ByzProtocol
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
 @testable import ByzSimulationTests
 
 /// Slow workers and new members.
-@Suite struct SiteTests {
+@Suite(.slow) struct SiteTests {
   private struct Run {
     var seconds = 0.0
     /// In how many of the last 100 steps server-0 had the momentum of worker-7, and used it.

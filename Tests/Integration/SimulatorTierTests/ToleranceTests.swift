@@ -10,7 +10,7 @@ import Testing
 @testable import ByzSimulationTests
 
 /// What `Topology.tolerance(of:)` promises of a site is what happens to drawn runs.
-@Suite struct ToleranceTests {
+@Suite(.slow) struct ToleranceTests {
   /// The numbers of a valid topology on two to six sites, as arguments of `--set`.
   private func drawFields(seed: UInt64) -> [String] {
     var random = SeededGenerator(seed: seed)

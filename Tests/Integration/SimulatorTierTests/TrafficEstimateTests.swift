@@ -8,7 +8,7 @@ import Testing
 @testable import ByzReport
 @testable import ByzSimulation
 
-@Suite struct TrafficEstimateTests {
+@Suite(.slow) struct TrafficEstimateTests {
   @Test(arguments: [
     [], ["training.steps=200"], ["model.dimension=1000000", "training.steps=10"], ["servers.count=5"],
     ["servers.count=8"], ["servers={count: 7, byzantine: 2}"], ["servers={count: 8, byzantine: 2}"],

@@ -1,12 +1,13 @@
 import ByzNode
 import ByzProtocol
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
 
 /// The waits of the default protocol, with distant servers and long rounds.
-@Suite struct WaitTests {
+@Suite(.slow) struct WaitTests {
   /// A signed run of five servers and seven workers, which must violate no invariant.
   private struct Run {
     let topology: Topology

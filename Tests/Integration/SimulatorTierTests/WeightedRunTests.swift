@@ -1,13 +1,14 @@
 import ByzAggregation
 import ByzProtocol
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
 @testable import ByzSwarm
 
 /// Runs with `fedavg`, whose momentums are longer than their models.
-@Suite struct WeightedRunTests {
+@Suite(.slow) struct WeightedRunTests {
   private func topology(_ precision: Precision, fault: String) throws -> Topology {
     let text = """
       model: {analytic: quadratic, dimension: 130, noise: 1}

@@ -1,11 +1,12 @@
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
 @testable import ByzSwarm
 
 /// Witnesses give attackers no further way to hold up a timely run.
-@Suite struct WitnessTests {
+@Suite(.slow) struct WitnessTests {
   /// An honest server restarts in the middle of a step, or around its gather.
   @Test(
     arguments: ["wedge", "silent:from=2", "false-votes", "withheld-models"],

@@ -6,7 +6,7 @@ import Testing
 @testable import CommandSupport
 
 /// Runs in a browser, Prometheus and TensorBoard. `scripts/test viewers` installs these programs, and runs the tests.
-@Suite(.serialized) struct ViewerTests {
+@Suite(.slow, .serialized) struct ViewerTests {
   private let topology = "\(Repository.root)/topologies/quadratic.yaml"
 
   @Test func aBrowserShowsTheRunsNumbers() throws {

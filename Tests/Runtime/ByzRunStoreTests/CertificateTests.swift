@@ -129,7 +129,7 @@ import Testing
   }
 
   @Test func addedTensorsAreNotCovered() throws {
-    let tensors = [ParameterShape(name: "tied", shape: [2], fanIn: 1)]
+    let tensors = [ParameterShape("tied", [2], fanIn: 1)]
     try Safetensors.write([.init(vector: hostile, tensors: tensors)], to: temporary["added"])
     try ExportedFile.write(
       honest, of: topology, adding: temporary["added"], certificate: certificate(genuine), to: path)

@@ -56,7 +56,7 @@ struct Mistake: CustomTestStringConvertible {
       model: must be a mapping with the keys architecture, analytic, dimension, noise, examples, python, flower, \
       server, client, run_config, node_config, roles, \
       loss, optimizer, loop, tensors, statistics, processes, arguments, \
-      last_arguments, columns, classes, step_limit_ms, not 'mlp'
+      last_arguments, columns, classes, step_limit_ms, swift, version, not 'mlp'
       """
     ),
     Mistake(

@@ -130,6 +130,9 @@ import Testing
     }
     try root.write("from parts.inner import middle", to: "own/rules.py")
     try root.write("middle = 1", to: "own/parts/inner/__init__.py")
+    // Without the package, its changes would go unnoticed.
+    #expect(throws: (any Error).self) { try id() }
+    try root.write("from ._node import functions", to: "byzsgd_ByzPythonBridge.resources/Python/byzsgd/__main__.py")
     let first = try id()
     #expect(try id() == first)
     try root.write("1", to: "plot.py")
@@ -140,7 +143,6 @@ import Testing
     // No import statement names this module, but a computed name may.
     try root.write("pass", to: "own/elsewhere/other.py")
     #expect(try id() != changed)
-    try root.write("from ._node import functions", to: "byzsgd_ByzPythonBridge.resources/Python/byzsgd/__main__.py")
     let second = try id()
     try root.write("pass", to: "byzsgd_ByzPythonBridge.resources/Python/byzsgd/_node/functions.py")
     #expect(try id() != second)

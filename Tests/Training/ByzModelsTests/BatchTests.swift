@@ -43,7 +43,7 @@ import Testing
   private func inputs(_ bytes: Float...) -> [Float] { bytes.map { ($0 / 255 - 0.1307) / 0.3081 } }
 
   @Test func holdsNormalisedPixelsAndLabels() {
-    var batch = Batch()
+    var batch = ImageBatch()
     batch.fill(from: dataset, at: [1, 0, 1])
     #expect(batch.count == 3)
     #expect(batch.width == 2)
@@ -52,7 +52,7 @@ import Testing
   }
 
   @Test func containsNothingOfThePreviousBatch() {
-    var batch = Batch()
+    var batch = ImageBatch()
     batch.fill(from: dataset, at: 0..<3)
     batch.fill(from: dataset, at: [0])
     #expect(batch.labels == [4])

@@ -15,7 +15,7 @@ import Testing
 
   @Test func isTheModelsGradientOnTheSampledBatch() throws {
     let indices = BatchSampler(seed: 5, worker: 2, batchSize: 16).indices(below: 40, step: 7, draw: 1)
-    var batch = Batch()
+    var batch = ImageBatch()
     batch.fill(from: problem.dataset, at: indices)
     let expected = Perceptron(layerWidths: problem.widths).gradient(at: problem.parameters, on: batch)
     let sample = try source().gradient(at: problem.parameters, step: 7, draw: 1)
@@ -29,7 +29,7 @@ import Testing
     let flipped = Dataset(
       pixels: problem.dataset.pixels, labels: problem.dataset.labels.map { 3 - $0 },
       pixelsPerImage: problem.dataset.pixelsPerImage)
-    var batch = Batch()
+    var batch = ImageBatch()
     batch.fill(from: flipped, at: indices)
     let expected = Perceptron(layerWidths: problem.widths).gradient(at: problem.parameters, on: batch)
     let source = try source()

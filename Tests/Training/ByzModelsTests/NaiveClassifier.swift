@@ -10,7 +10,7 @@ struct NaiveClassifier {
   var dimension: Int { zip(widths, widths.dropFirst()).reduce(0) { $0 + ($1.0 + 1) * $1.1 } }
 
   /// The gradient of the mean loss over the batch, with this loss.
-  func gradient(at parameters: [Double], on batch: Batch) -> (gradient: [Double], loss: Double) {
+  func gradient(at parameters: [Double], on batch: ImageBatch) -> (gradient: [Double], loss: Double) {
     var gradient = [Double](repeating: 0, count: dimension)
     var loss = 0.0
     for row in 0..<batch.count {
@@ -27,7 +27,7 @@ struct NaiveClassifier {
   }
 
   /// The number of correctly classified examples, and the mean loss.
-  func evaluate(_ parameters: [Double], on batch: Batch) -> (correct: Int, loss: Double) {
+  func evaluate(_ parameters: [Double], on batch: ImageBatch) -> (correct: Int, loss: Double) {
     var correct = 0
     for row in 0..<batch.count {
       let outputs = activations(at: parameters, of: batch, row: row)[widths.count - 1]
@@ -37,7 +37,7 @@ struct NaiveClassifier {
   }
 
   /// The inputs of every layer, and the outputs of the last one.
-  private func activations(at parameters: [Double], of batch: Batch, row: Int) -> [[Double]] {
+  private func activations(at parameters: [Double], of batch: ImageBatch, row: Int) -> [[Double]] {
     var result = [(0..<batch.width).map { Double(batch.inputs[row * batch.width + $0]) }]
     for layer in 0..<widths.count - 1 {
       let x = result[layer]

@@ -21,8 +21,8 @@ import Testing
     return Vector(elements)
   }
 
-  private func batch(_ poison: Poison?) -> Batch {
-    var batch = Batch()
+  private func batch(_ poison: Poison?) -> ImageBatch {
+    var batch = ImageBatch()
     batch.fill(from: dataset, at: 0..<6)
     if let poison { batch.apply(poison, among: 3) }
     return batch

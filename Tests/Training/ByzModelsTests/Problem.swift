@@ -31,8 +31,8 @@ struct Problem: CustomStringConvertible, Sendable {
       pixelsPerImage: widths[0])
   }
 
-  var batch: Batch {
-    var batch = Batch()
+  var batch: ImageBatch {
+    var batch = ImageBatch()
     batch.fill(from: dataset, at: 0..<count)
     return batch
   }

@@ -16,7 +16,7 @@ import Testing
   private let facts = {
     var facts = CustomFunction.Facts(n: 3, f: 1, seed: 11)
     facts.step = CustomFunction.StepFacts(
-      number: 7, steps: 9, rate: 0.5, tensors: [ParameterShape(name: "w", shape: [1, 2], fanIn: 2)],
+      number: 7, steps: 9, rate: 0.5, tensors: [ParameterShape("w", [1, 2], fanIn: 2)],
       model: Vector([10, 20]))
     facts.attack = CustomFunction.AttackFacts(rule: "mda", deviations: [Vector([1, 1]), Vector([2, 3])])
     return facts

@@ -273,7 +273,7 @@ package final class NodeRecord {
       deviations.add(sample, from: workers)
       suppressed.add(sample)
       // Only a program can give its workers the same batches.
-      if topology.model.python != nil { identical.add(sample, from: workers) }
+      if topology.model.isUserDefined { identical.add(sample, from: workers) }
     }
   }
 

@@ -5,13 +5,16 @@ import ByzSchema
 /// The kinds of model that a topology can name.
 enum Workloads {
   /// The first kind is the default.
-  private static let kinds: [any WorkloadKind.Type] = [NeuralNetwork.self, AnalyticProblem.self, PythonModel.self]
+  private static let kinds: [any WorkloadKind.Type] = [
+    NeuralNetwork.self, AnalyticProblem.self, PythonModel.self, SwiftModel.self,
+  ]
 
   /// Reads the sections `model` and `data` of a topology. Returns nil after it has reported an error.
   static func read(
     _ model: Field, data: Field, directory: String
   ) -> (workload: any WorkloadKind, model: Section<String>)? {
-    let section = Section<String>(model, known: kinds.flatMap { $0.keys })
+    var seen: Set<String> = []
+    let section = Section<String>(model, known: kinds.flatMap { $0.keys }.filter { seen.insert($0).inserted })
     let named = kinds.flatMap { kind in kind.identifyingKeys.map { (key: $0, kind: kind) } }
       .filter { section[$0.key].value != nil }
     if named.count > 1 {
@@ -22,8 +25,9 @@ enum Workloads {
       return nil
     }
     let kind = named.first?.kind ?? kinds[0]
-    for other in kinds where other != kind {
-      for key in other.keys where section[key].value != nil {
+    var checked = Set(kind.keys)
+    for other in kinds {
+      for key in other.keys where checked.insert(key).inserted && section[key].value != nil {
         let owner = PythonModel.flowerKeys.contains(key) ? "flower" : other.keys[0]
         section[key].report("applies only to a model with '\(owner)'")
       }

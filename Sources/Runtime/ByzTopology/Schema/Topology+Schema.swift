@@ -36,8 +36,8 @@ extension Topology {
         "The seed for the initial model, the batches and other random choices. The noise of differential privacy "
           + "does not follow from it. All nodes must agree on it.", defaultValue: 1),
       "model": Workloads.schema.described(
-        "What the run trains. Set one of three fields: `python` for your own model, `architecture` for a built-in "
-          + "network, or `analytic` for a small problem that needs no data."),
+        "What the run trains. Set one of these fields: `python`, `flower` or `swift` for your own model, "
+          + "`architecture` for a built-in network, or `analytic` for a small problem that needs no data."),
       "data": NamedDataset.schema.described("Where the examples are, and how they are divided among the workers."),
       "initial_model": .anyText.described(
         "A file of `byzsgd export` [from which the run starts](model-files.md#starting-a-run-from-a-file). Each server "

@@ -34,6 +34,8 @@ package struct TopologyTemplate: Sendable {
   /// Whether `program` is the directory of a Flower app, and the scripts of that app.
   package var isFlowerApp = false
   package var scripts: FlowerScripts?
+  /// The name of a Swift model, in place of `program`.
+  package var swiftModel: String?
   /// The data directory, relative to the file.
   package var dataPath = "Datasets/mnist"
   package var name = "mnist"
@@ -203,8 +205,10 @@ extension TopologyTemplate {
       usesServices
       ? (0..<workers).map { "    - {id: worker-\($0)}" }
       : workerHosts.enumerated().map { "    - {id: worker-\($0), \(hosts[$1].fields)}" }
-    let subject = program.map { "the model of \($0.shown())" } ?? "a small network on MNIST"
-    let own = appDirectory.map { "flower: \($0.yamlScalar)" } ?? program.map { "python: \($0.yamlScalar)" }
+    let subject = (program ?? swiftModel).map { "the model of \($0.shown())" } ?? "a small network on MNIST"
+    let own =
+      appDirectory.map { "flower: \($0.yamlScalar)" } ?? program.map { "python: \($0.yamlScalar)" }
+      ?? swiftModel.map { "swift: \($0.yamlScalar)" }
     let model = ([own ?? "architecture: mlp"] + (scripts?.yaml ?? [])).joined(separator: ", ")
     let dataset = own == nil ? "dataset: mnist, " : ""
     return """

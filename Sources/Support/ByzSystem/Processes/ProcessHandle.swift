@@ -56,3 +56,8 @@ package let localHostName: String = {
   gethostname(&name, name.count - 1)
   return String(decoding: name.prefix { $0 != 0 }.map(UInt8.init(truncatingIfNeeded:)), as: UTF8.self)
 }()
+
+/// The path of this program, which is started again for each node.
+package func runningProgram() throws -> String {
+  try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
+}

@@ -3,6 +3,7 @@ import ByzCrypto
 import ByzLaunch
 import ByzProtocol
 import ByzRunStore
+import ByzSystem
 import ByzText
 import ByzTopology
 import Foundation

@@ -54,7 +54,8 @@ struct ModelChoice: ParsableArguments {
 
   private func readTopology(at path: String) throws -> Topology {
     let topology = try TopologyFile(path: path).read()
-    try require(topology.isDescribed, "\(path): \(topology.programField): \(TopologyReport.howToDescribe(path))")
+    try require(
+      topology.isDescribed, "\(path): \(topology.programField): \(TopologyReport.howToDescribe(topology, at: path))")
     return topology
   }
 

@@ -33,7 +33,8 @@ struct TopologyOptions: ParsableArguments {
   func readDescribed() throws -> Topology {
     let topology = try read()
     try require(
-      topology.isDescribed, "\(self.topology): \(topology.programField): \(TopologyReport.howToDescribe(self.topology))"
+      topology.isDescribed,
+      "\(self.topology): \(topology.programField): \(TopologyReport.howToDescribe(topology, at: self.topology))"
     )
     return topology
   }

@@ -41,7 +41,8 @@ struct DescribeCommand: Command {
     announceArguments(of: [running], at: \.quorums.nodeIDs)
     let model = try unwrap(
       running.model(of: nil).python,
-      "\(topology): model: there is no program to describe; what this model trains follows from the topology")
+      "\(topology): model: there is no program to describe; what this model trains follows from the topology"
+        + (running.model is SwiftModel ? " and the executable" : ""))
     let whole = try survey(running.computing(with: model.redescribed(seed: running.seed)))
     let described = whole.model.python ?? model
     let text = try checkingUsage { try draft.inserting(described) }

@@ -19,7 +19,8 @@ struct InitCommand: Command {
       With three hosts, the run tolerates the crash of any one. With four or more, that host may also be Byzantine. \
       Two hosts tolerate neither.
 
-      The nodes are assigned to the hosts round-robin. The topology trains a small network on MNIST, unless you pass \
+      The nodes are assigned to the hosts round-robin. The topology trains \
+      \(SwiftModel.compiled == nil ? "a small network on MNIST" : "the model in this executable"), unless you pass \
       --model. It has no keys yet; \(executableName) keys adds them. An existing file is never overwritten.
       """)
 
@@ -64,7 +65,8 @@ struct InitCommand: Command {
 
   @Option(
     help: ArgumentHelp(
-      "The data directory, relative to the output file. Default: Datasets/mnist, or the directory of a Flower app.",
+      "The data directory, relative to the output file. Default: Datasets/mnist, the directory of a Flower app, "
+        + "or for a Swift model that of the output file.",
       valueName: "path"))
   var data: String?
 
@@ -87,13 +89,19 @@ struct InitCommand: Command {
     template.port = port
     template.hasOnePort = samePort
     template.serverHosts = serverAt
-    if let model { setProgram(model, in: &template) }
+    if let model {
+      setProgram(model, in: &template)
+    } else if let compiled = SwiftModel.compiled {
+      template.swiftModel = compiled.name
+      template.dataPath = "."
+    }
     template.workersOfHosts = counts
     template.usesServices = kubernetes
     let own = besideOutput(template.dataPath)
     let installed = FileManager.default.fileExists(atPath: own) ? nil : try installedExample(template.dataPath)
     template.dataPath = data ?? template.appDirectory ?? installed ?? template.dataPath
-    let named = template.program.map { runName(ofProgram: RunDirectory.absolute(besideOutput($0))) }
+    let named =
+      template.swiftModel ?? template.program.map { runName(ofProgram: RunDirectory.absolute(besideOutput($0))) }
     template.name = name ?? named.flatMap { RunName.isGood($0) ? $0 : nil } ?? template.name
     let text = try checkingUsage { try template.yaml(file: output) }
     try write(text)

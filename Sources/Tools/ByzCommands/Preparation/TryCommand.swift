@@ -13,7 +13,7 @@ import Foundation
 
 struct TryCommand: Command {
   static let configuration = CommandConfiguration(
-    commandName: "try", abstract: "Test your Python program with a single worker.",
+    commandName: "try", abstract: "Test your model with a single worker.",
     discussion: """
       Trains your model with one worker and one server, so that you find mistakes before a distributed run. It needs \
       no topology:
@@ -35,17 +35,29 @@ struct TryCommand: Command {
       """)
 
   @Argument(
-    help: "A Python program, or the directory of a Flower app. With --site, a topology.",
+    help: ArgumentHelp(
+      "A Python program, or the directory of a Flower app. With --site, a topology."
+        + (SwiftModel.compiled == nil ? "" : " Default: the model in this executable."), valueName: "program"),
     completion: .file(extensions: ["py", "yaml", "yml"]), transform: pathOrExample)
-  var program: String
+  var file: String?
+
+  /// The model of this executable, unless the user has named a file.
+  private var compiled: (any TrainableModel)? { file == nil ? SwiftModel.compiled : nil }
+
+  /// What is tried, for messages.
+  var program: String { file ?? compiled?.name ?? "" }
 
   @Option(
-    help: "The directory that the program gets as worker.path. Default: the directory of the program.",
+    help: ArgumentHelp(
+      "The directory that the program gets as worker.path. Default: the directory of the program, "
+        + "or for a Swift model the current one."),
     completion: .directory, transform: pathOrExample)
   var data: String?
 
   @Option(
-    help: "The directory that the program gets as server.path. Default: the directory of the program.",
+    help: ArgumentHelp(
+      "The directory that the program gets as server.path. Default: the directory of the program, "
+        + "or for a Swift model that of --data."),
     completion: .directory, transform: pathOrExample)
   var testData: String?
 
@@ -59,6 +71,8 @@ struct TryCommand: Command {
   @OptionGroup(title: "Sandbox") var sandbox: SandboxOptions
 
   func perform() throws -> Int32 {
+    try require(file != nil || site == nil, "--site needs the proposed topology")
+    try require(file != nil || compiled != nil, "name a Python program, or the directory of a Flower app")
     PrivateRun.declareTerminal(of: "try")
     if let site { return try tryProposal(at: site) }
     try require(
@@ -67,12 +81,12 @@ struct TryCommand: Command {
     // If the program misses a file, its error then names the options of this command.
     setenv("BYZSGD_TRY", "1", 1)
     let display = Display(isQuiet: terminal.quiet)
-    let (topology, length) = try prepare()
+    let (topology, length) = try compiled.map { (try prepare($0), nil) } ?? prepare()
     let directory = try destination.directory(for: topology)
     display.show("\(program) trains \(topology.model.trainedText)")
     if let length { display.show("\(length.sentence); trying \(topology.training.steps) steps") }
     let start = ContinuousClock.now
-    let summary = try SimulatedRun(topology, directory: directory, display: display).run()
+    let summary = try simulateInTerminal(topology, directory: directory, display: display)
     let seconds = start.duration(to: .now) / .seconds(1)
     // A few steps may well leave a useless model. Only a loss that explodes shows a mistake.
     let rise = summary.findings.first(where: \.isExplodedLoss)
@@ -95,7 +109,9 @@ struct TryCommand: Command {
     let aboutNodes = topology.quorums.warnings(under: topology.rule, topology.settings)
     let warnings = summary.warnings.filter { !aboutNodes.contains($0) && !Display.hasShownBesideOutput($0) }
     // With the program, the file also gets the frozen layers.
-    let export = ([RunDirectory.shown(directory.path), "model.safetensors"] + (topology.isFlowerApp ? [] : [program]))
+    let export =
+      ([RunDirectory.shown(directory.path), "model.safetensors"]
+      + (topology.isFlowerApp || file == nil ? [] : [program]))
       .map(\.shellQuoted)
     var lines = ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
     lines += RoundResults(of: topology, in: directory).updated().lines + summary.fallbackLines
@@ -114,28 +130,42 @@ struct TryCommand: Command {
     return "\(validation.text(naming: summary.classes ?? [])) on the validation data"
   }
 
+  /// A topology with one server and one worker, whose section `model` has the field `model`.
+  private func readTopology(named name: String, model: String, serverData: String?, defaultData: String) throws
+    -> Topology
+  {
+    // The common data directory is that of the server.
+    let workerPath = (data.map(RunDirectory.absolute) ?? defaultData).yamlScalar
+    let workers = data == serverData ? "count: 1" : "nodes: [{id: worker-0, data: \(workerPath)}]"
+    let text = """
+      name: \(RunName.isGood(name) ? name : "try")
+      model: {\(model)}
+      data: {path: \((serverData.map(RunDirectory.absolute) ?? defaultData).yamlScalar)}
+      servers: {count: 1, byzantine: 0}
+      workers: {\(workers), byzantine: 0}
+      """
+    return try checkingUsage {
+      try Topology(yaml: text, file: program, overriding: fields.assignments + arguments.assignments)
+    }
+  }
+
+  private func prepare(_ model: any TrainableModel) throws -> Topology {
+    let given = try readTopology(
+      named: model.name, model: "swift: \(model.name.yamlScalar)", serverData: testData ?? data,
+      defaultData: FileManager.default.currentDirectoryPath)
+    try requireSimulable(given.training.steps, of: "training.steps")
+    return try CodeConsent(beside: nil, files: []).prepare(program, running: \.quorums.nodeIDs) { given }
+  }
+
   /// The described topology, and for a script its length alone. The run has that length unless the user has set one.
   private func prepare() throws -> (Topology, ScriptLength?) {
     let source = ProgramSource(named: RunDirectory.absolute(program))
     let path = source.path
-    let programDirectory = source.directory
-    let name = runName(ofProgram: path)
-    // The common data directory is that of the server.
-    let workerPath = (data.map(RunDirectory.absolute) ?? programDirectory).yamlScalar
     let isApp = source.isFlowerApp
     try require(!isApp || testData == nil, "--test-data: a Flower app finds all its files in the directory of --data")
-    let serverData = isApp ? data : testData
-    let workers = data == serverData ? "count: 1" : "nodes: [{id: worker-0, data: \(workerPath)}]"
-    let text = """
-      name: \(RunName.isGood(name) ? name : "try")
-      model: {\(source.key): \(path.yamlScalar)}
-      data: {path: \((serverData.map(RunDirectory.absolute) ?? programDirectory).yamlScalar)}
-      servers: {count: 1, byzantine: 0}
-      workers: {\(workers), byzantine: 0}
-      """
-    let given = try checkingUsage {
-      try Topology(yaml: text, file: program, overriding: fields.assignments + arguments.assignments)
-    }
+    let given = try readTopology(
+      named: runName(ofProgram: path), model: "\(source.key): \(path.yamlScalar)", serverData: isApp ? data : testData,
+      defaultData: source.directory)
     var admission = try Admission(path, sandbox)
     admission.namedPaths = [data, testData].compactMap { $0.map(RunDirectory.absolute) }
     try admission.confine(

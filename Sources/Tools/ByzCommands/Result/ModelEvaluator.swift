@@ -30,6 +30,11 @@ struct ModelEvaluator {
       let results = try kind == .test ? test() : workers.compactMap(validate)
       if !results.isEmpty { return results }
     }
+    try require(
+      !(topology.model is SwiftModel),
+      kinds.contains(.test)
+        ? "the model has no test examples, or they give no finite result"
+        : "a Swift model has only test examples; leave out --validation")
     throw UsageFailure(
       description: "there are no \(kinds.map(\.rawValue).sorted().joined(separator: " or ")) data, or they give no "
         + "finite result. A program passes test= or validate= to byzsgd.train or byzsgd.join; a built-in data set has "

@@ -1,7 +1,10 @@
 import ArgumentParser
+import ByzReport
+import ByzRunStore
 import ByzSimulation
 import ByzSystem
 import ByzText
+import ByzTopology
 import Foundation
 
 struct SimulateCommand: Command {
@@ -51,8 +54,22 @@ struct SimulateCommand: Command {
           + "process, and one computes at a time"
       )
     }
-    let run = try SimulatedRun(topology, directory: directory, display: display)
-    let summary = try run.run(trace: trace ? { try StandardOutput.write(Data("\($0)\n".utf8)) } : nil)
+    let summary = try simulateInTerminal(
+      topology, directory: directory, display: display,
+      trace: trace ? { try StandardOutput.write(Data("\($0)\n".utf8)) } : nil)
     return try terminal.report(summary, directory)
   }
+}
+
+/// Simulates a run, shows its progress, and ends it early after a signal.
+func simulateInTerminal(
+  _ topology: Topology, directory: RunDirectory, display: Display, trace: ((TraceEvent) throws -> Void)? = nil
+) throws -> RunSummary {
+  let interruption = Interruption()
+  defer { interruption.cancel() }
+  var progress = RunProgress(of: topology, in: directory)
+  let run = try SimulatedRun(
+    topology, directory: directory, display: display, isInterrupted: { interruption.isRaised },
+    showProgress: { progress.show(on: display) })
+  return try run.run(trace: trace)
 }

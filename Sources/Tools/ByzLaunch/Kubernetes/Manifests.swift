@@ -194,7 +194,7 @@ extension Manifests {
     }
     let live: JSONValue = ["path": "/live", "port": "metrics"]
     return [
-      "name": "node", "image": .text(settings.image), "command": [executableName],
+      "name": "node", "image": .text(settings.image), "command": [.text(executableName)],
       "args": .list(arguments.map(JSONValue.text)),
       "env": .list(variables.compactMap { name, value in value.map { ["name": .text(name), "value": .text($0)] } }),
       "ports": .list(

@@ -138,6 +138,6 @@ package struct Terms {
       return "\(server) has no address, so other sites cannot reach it; add one to its entry"
     }
     return topology.isDescribed
-      ? topology.programProblem : "\(topology.programField): \(TopologyReport.howToDescribe(path))"
+      ? topology.programProblem : "\(topology.programField): \(TopologyReport.howToDescribe(topology, at: path))"
   }
 }

@@ -39,8 +39,13 @@ package struct TopologyReport {
   package var protection: String { [tolerance, sites, briefTraining].compactMap(\.self).joined(separator: "\n\n") }
 
   /// What to do if the topology does not describe its program's model.
-  package static func howToDescribe(_ path: String) -> String {
-    "the topology does not describe the program's model; \(executableName) describe \(path.shellQuoted) runs the "
+  package static func howToDescribe(_ topology: Topology, at path: String) -> String {
+    if let model = topology.model as? SwiftModel {
+      return "\(executableName) does not contain the model '\(model.name.shown())'; use the executable that does, or "
+        + "the topology.yaml in a run directory, which has the model's version and tensors"
+    }
+    return
+      "the topology does not describe the program's model; \(executableName) describe \(path.shellQuoted) runs the "
       + "program and adds the description. Add --sandbox if others have written the program"
   }
 
@@ -53,7 +58,7 @@ package struct TopologyReport {
   }
 
   private var digestAlone: String {
-    guard topology.isDescribed else { return "digest: not known: \(Self.howToDescribe(path))" }
+    guard topology.isDescribed else { return "digest: not known: \(Self.howToDescribe(topology, at: path))" }
     let keyless = topology.security == .curve ? topology.quorums.nodeIDs.count - topology.publicKeys.count : 0
     guard keyless == 0 else {
       return
@@ -94,6 +99,15 @@ package struct TopologyReport {
   }
 
   private func code(listing maxModules: Int) -> String? {
+    let compiled = (topology.model as? SwiftModel).map {
+      "the model '\($0.name.shown())' is compiled code, which has no sandbox and which no digest covers; "
+        + "build it yourself"
+    }
+    let parts = [compiled, pythonCode(listing: maxModules)].compactMap(\.self)
+    return parts.isEmpty ? nil : parts.joined(separator: "\n")
+  }
+
+  private func pythonCode(listing maxModules: Int) -> String? {
     let files = topology.code()
     guard !files.isEmpty else { return nil }
     let consent = CodeConsent(beside: path)

@@ -17,8 +17,8 @@ package enum AnalyticProblem: Workload {
   /// One tensor.
   package var tensors: [ParameterShape] {
     switch self {
-    case .quadratic(let d, _): [ParameterShape(name: "theta", shape: [d], fanIn: d)]
-    case .logistic(let d, _): [ParameterShape(name: "linear1.weight", shape: [1, d], fanIn: d)]
+    case .quadratic(let d, _): [ParameterShape("theta", [d], fanIn: d)]
+    case .logistic(let d, _): [ParameterShape("linear1.weight", [1, d], fanIn: d)]
     }
   }
 

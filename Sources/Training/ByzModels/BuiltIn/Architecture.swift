@@ -22,8 +22,8 @@ package enum Architecture: String, CaseIterable, Sendable {
     zip(layerWidths, layerWidths.dropFirst()).enumerated().flatMap { index, widths in
       let (inputs, outputs) = widths
       return [
-        ParameterShape(name: "linear\(index + 1).weight", shape: [outputs, inputs], fanIn: inputs),
-        ParameterShape(name: "linear\(index + 1).bias", shape: [outputs], fanIn: inputs),
+        ParameterShape("linear\(index + 1).weight", [outputs, inputs], fanIn: inputs),
+        ParameterShape("linear\(index + 1).bias", [outputs], fanIn: inputs),
       ]
     }
   }

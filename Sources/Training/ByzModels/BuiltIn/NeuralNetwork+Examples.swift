@@ -19,7 +19,7 @@ struct NetworkGradientSource: GradientSource {
   /// Nil if all groups are drawn equally often.
   private let adjustment: LogitAdjustment?
   /// Memory for batches, which all workers of a process reuse while it is still in a cache.
-  private static let pool = Mutex<[Batch]>([])
+  private static let pool = Mutex<[ImageBatch]>([])
 
   /// - Parameters:
   ///   - share: the ascending indices of the worker's examples, at least one; nil for all.
@@ -42,7 +42,7 @@ struct NetworkGradientSource: GradientSource {
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {
-    var batch = Self.pool.withLock { $0.popLast() } ?? Batch()
+    var batch = Self.pool.withLock { $0.popLast() } ?? ImageBatch()
     defer { Self.pool.withLock { $0.append(batch) } }
     batch.fill(from: dataset, at: try indices(step: step, draw: draw, poison: poison, work: work))
     batch.scoreOffsets = adjustment?.offsets ?? []
@@ -102,7 +102,7 @@ final class NetworkEvaluator: Evaluator {
   private let dataset: Dataset
   private let poison: Poison?
   private let chunkSize: Int
-  private var batches: [Batch]
+  private var batches: [ImageBatch]
 
   /// An evaluator on `dataset`, which must not be empty and must fit the model.
   ///
@@ -116,7 +116,7 @@ final class NetworkEvaluator: Evaluator {
     self.dataset = dataset
     self.poison = poison
     self.chunkSize = chunkSize
-    batches = Array(repeating: Batch(), count: threads)
+    batches = Array(repeating: ImageBatch(), count: threads)
   }
 
   func evaluate(_ parameters: Vector) -> Evaluation {

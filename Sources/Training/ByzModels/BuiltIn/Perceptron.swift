@@ -30,7 +30,7 @@ struct Perceptron: Sendable {
   /// - Parameters:
   ///   - parameters: d floats. For each layer: the weight, with a row for each output, then the bias.
   ///   - batch: at least one example, with the model's number of inputs and valid labels.
-  func gradient(at parameters: Vector, on batch: Batch) -> GradientSample {
+  func gradient(at parameters: Vector, on batch: ImageBatch) -> GradientSample {
     var loss = 0.0
     let gradient = Vector(uninitialized: dimension) { gradient in
       withValues(at: parameters, on: batch) { parameters, values, scratch in
@@ -57,7 +57,7 @@ struct Perceptron: Sendable {
   }
 
   /// The class of each example according to the model, nil if its outputs are NaN, and the sum of the losses.
-  func score(_ parameters: Vector, on batch: Batch) -> (predictions: [Int?], lossSum: Double) {
+  func score(_ parameters: Vector, on batch: ImageBatch) -> (predictions: [Int?], lossSum: Double) {
     withValues(at: parameters, on: batch) { _, values, _ in
       var predictions = [Int?]()
       var lossSum = 0.0
@@ -75,7 +75,7 @@ struct Perceptron: Sendable {
   /// Calls `body` with the parameters, the inputs of each layer followed by the last outputs, and scratch memory for
   /// the widest layer.
   private func withValues<Result>(
-    at parameters: Vector, on batch: Batch,
+    at parameters: Vector, on batch: ImageBatch,
     _ body: (UnsafeMutablePointer<Float>, [Matrix], UnsafeMutablePointer<Float>) -> Result
   ) -> Result {
     precondition(
@@ -121,7 +121,7 @@ struct Perceptron: Sendable {
   private static let minSlope: Float = 1e-30
 
   /// Replaces `outputs` by the gradient of the mean loss, (softmax - [label]) / count, and returns this loss.
-  private func replaceByGradient(_ outputs: Matrix, of batch: Batch) -> Double {
+  private func replaceByGradient(_ outputs: Matrix, of batch: ImageBatch) -> Double {
     let count = Double(batch.count)
     var loss = 0.0
     for (index, label) in batch.labels.enumerated() {

@@ -1,9 +1,10 @@
 import ByzSystem
+import TestSupport
 import Testing
 
 @testable import byzsgd_bench
 
-@Suite struct ProgressBarTests {
+@Suite(.slow) struct ProgressBarTests {
   /// The rows that are measured if the user interrupts the part `last`.
   private func rows(of parts: Range<Int>, interruptedAt last: Int) throws -> [Int] {
     var isInterrupted = false

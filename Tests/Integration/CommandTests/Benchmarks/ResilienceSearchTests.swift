@@ -1,5 +1,6 @@
 import ByzAggregation
 import ByzNumerics
+import TestSupport
 import Testing
 
 @testable import byzsgd_bench
@@ -17,7 +18,7 @@ private struct Claiming: AggregationRule {
   }
 }
 
-@Suite struct ResilienceSearchTests {
+@Suite(.slow) struct ResilienceSearchTests {
   private func find(_ rule: any AggregationRule, n: Int = 5, f: Int = 2, d: Int = 1) -> ResilienceSearch.Finding {
     var search = ResilienceSearch(rule, inputs: n, tolerating: f, dimension: d)
     return search.run(choices: 4_000)

@@ -1,10 +1,11 @@
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzRunStore
 @testable import byzsgd_bench
 
-@Suite struct StepReportTests {
+@Suite(.slow) struct StepReportTests {
   private func time(_ machine: Double, _ network: Double) -> CPUTime {
     var time = CPUTime()
     time.machine = machine

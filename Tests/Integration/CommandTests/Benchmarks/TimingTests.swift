@@ -1,8 +1,9 @@
+import TestSupport
 import Testing
 
 @testable import byzsgd_bench
 
-@Suite struct TimingTests {
+@Suite(.slow) struct TimingTests {
   @Test func medians() {
     #expect(Timing([3, 1, 2]).median == 2 && Timing([4, 1, 2, 3]).median == 2.5 && Timing([7]).median == 7)
     let timing = Timing([5, 9, 1])

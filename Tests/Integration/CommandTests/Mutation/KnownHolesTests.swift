@@ -1,12 +1,13 @@
 import ByzCrypto
 import ByzProtocol
 import Foundation
+import TestSupport
 import Testing
 
 @testable import CommandSupport
 
 /// Attacks by peers with valid keys that once ended nodes, each as a fixed sequence.
-@Suite(.serialized) struct KnownHolesTests {
+@Suite(.slow, .serialized) struct KnownHolesTests {
   /// A model whose vectors take 80 kB.
   private let victims: Victims
 

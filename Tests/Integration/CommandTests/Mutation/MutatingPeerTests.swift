@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import CommandSupport
@@ -9,7 +10,7 @@ import Testing
 ///
 ///     BYZSGD_MUTATION_SECONDS=3600 scripts/test commands --filter MutatingPeerTests
 ///     BYZSGD_SEED=123 BYZSGD_MUTATION_CONNECTIONS=45 scripts/test commands --filter MutatingPeerTests
-@Suite(.serialized) struct MutatingPeerTests {
+@Suite(.slow, .serialized) struct MutatingPeerTests {
   @Test(arguments: [true, false]) func serversSurviveDialingPeers(hasKeys: Bool) throws {
     try survives("dialing", maxOpen: 40, hasKeys: hasKeys) { campaign, _ in campaign.dial() }
   }

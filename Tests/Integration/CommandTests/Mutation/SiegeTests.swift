@@ -8,7 +8,7 @@ import Testing
 /// To run for minutes, and compare with silent nodes:
 ///
 ///     BYZSGD_SIEGE_STEPS=6000 scripts/test commands --filter SiegeTests
-@Suite(.serialized) struct SiegeTests {
+@Suite(.slow, .serialized) struct SiegeTests {
   private let steps = ProcessInfo.processInfo.environment["BYZSGD_SIEGE_STEPS"].flatMap { Int($0) } ?? 150
 
   @Test func theMainJobUnderSiege() throws {

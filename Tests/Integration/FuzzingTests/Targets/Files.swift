@@ -82,7 +82,7 @@ extension FuzzTarget {
 }
 
 private let tensors = [
-  ParameterShape(name: "weight", shape: [2, 3], fanIn: 3), ParameterShape(name: "b", shape: [], fanIn: 3),
+  ParameterShape("weight", [2, 3], fanIn: 3), ParameterShape("b", [], fanIn: 3),
 ]
 
 /// The bytes that `write` writes to its path.

@@ -1,4 +1,5 @@
 import ByzTopology
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
@@ -6,7 +7,7 @@ import Testing
 @testable import ByzSwarm
 
 /// The swarm finds planted bugs. Those that it finds too rarely have a scenario in `PinnedTests`.
-@Suite(.serialized) struct PlantedBugTests {
+@Suite(.slow, .serialized) struct PlantedBugTests {
   struct Case: Sendable, CustomTestStringConvertible {
     let bug: PlantedBug
     let invariant: Violation.Invariant

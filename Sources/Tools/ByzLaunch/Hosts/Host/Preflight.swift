@@ -96,7 +96,7 @@ package struct Preflight {
         if node.role == .server, topology.initialModel != nil, !isResuming {
           try InitialModel(of: topology).check()
         }
-        guard model.python != nil else { continue }
+        guard model.isUserDefined else { continue }
         // Each node has its own process. A program may load its data only once.
         defer { model.release() }
         let start = try model.initialParameters(seed: topology.seed)

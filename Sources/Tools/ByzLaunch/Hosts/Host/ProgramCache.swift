@@ -39,7 +39,7 @@ package struct ProgramCache: Sendable {
         lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFDIR,
         now.timeIntervalSince1970 - Double(status.st_mtim.tv_sec)
           > (rest.isEmpty ? Self.unusedSeconds : Self.unfinishedSeconds),
-        !Self.isExecuted("\(path)/byzsgd")
+        !Self.hasRunningExecutable(in: path)
       else { continue }
       // A version that is half removed must not look installed.
       let removed = "\(directory.path)/\(digest).\(UUID().uuidString)"
@@ -47,9 +47,10 @@ package struct ProgramCache: Sendable {
     }
   }
 
-  private static func isExecuted(_ program: String) -> Bool {
+  private static func hasRunningExecutable(in directory: String) -> Bool {
     ((try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []).contains {
-      (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/\($0)/exe")) == program
+      (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/\($0)/exe"))?.hasPrefix("\(directory)/")
+        == true
     }
   }
 }

@@ -1,3 +1,4 @@
+import ByzPythonBridge
 import ByzSystem
 import ByzText
 import ByzTopology
@@ -23,18 +24,16 @@ package struct ProgramBundle: Sendable {
   /// - Parameter path: the running program.
   package static func make(of path: String) throws -> ProgramBundle {
     let libraries = loadedLibraries().filter { !systemLibraries.contains(URL(filePath: $0).lastPathComponent) }
-    let resources = URL(filePath: path).deletingLastPathComponent().path + "/byzsgd_ByzPythonBridge.resources"
-    // Excludes compiled Python files: they change without a new version.
-    let python = try FileManager.default.subpathsOfDirectory(atPath: resources).filter { $0.hasSuffix(".py") }.sorted()
-      .map { "\(resources)/\($0)" }
-    var digests: [UInt8] = []
+    let resources = "\(parentDirectory(of: path))/\(PythonPackage.resources)"
+    let python = try PythonPackage(beside: path).modules()
+    var digests = Array(executableName.utf8)
     for file in [path] + libraries.sorted() + python where access(file, F_OK) == 0 && !isDirectory(file) {
       digests += sha256(of: Array(try Data(contentsOf: URL(filePath: file), options: .alwaysMapped)))
     }
     let name = String(sha256(of: digests).hexadecimal.prefix(16))
     let archive = HostPaths.cache.appending(path: "\(name).tar.gz")
     if !FileManager.default.fileExists(atPath: archive.path) {
-      try pack(["byzsgd": path, "byzsgd_ByzPythonBridge.resources": resources], libraries, into: archive)
+      try pack([executableName: path, PythonPackage.resources: resources], libraries, into: archive)
     }
     return ProgramBundle(name: name, archive: try Data(contentsOf: archive, options: .alwaysMapped))
   }
@@ -109,26 +108,27 @@ extension ProgramBundle {
   /// With `tar -o` the files belong to the remote account, even to root: user IDs may differ between hosts.
   func command(serving directory: String) -> [String] {
     let script = """
+      executable=\(executableName.shellQuoted)
       machine=$(uname -m 2>/dev/null) || machine=\(Self.architecture)
       if [ "$machine" != \(Self.architecture) ]; then
-        command -v byzsgd >/dev/null && exec byzsgd host "$0"
-        echo "this host is $machine, and cannot run the launcher's byzsgd for \(Self.architecture)" >&2
+        command -v "$executable" >/dev/null && exec "$executable" host "$0"
+        echo "this host is $machine, and cannot run the launcher's $executable for \(Self.architecture)" >&2
         echo "install the same version in its PATH: scripts/package makes a Debian package on any $machine host" >&2
         exit 126
       fi
       installed=$HOME/\(HostPaths.cacheInHome)/\(name)
       touch -c "$installed" 2>/dev/null
-      if ! [ -x "$installed/byzsgd" ]; then
+      if ! [ -x "$installed/$executable" ]; then
         umask 022
         new=$installed.$$
         mkdir -p "$new" || exit
         printf '\(Self.request.replacing("\n", with: "\\n"))'
         head -c \(archive.count) | tar -xzof - -C "$new" && mv -T "$new" "$installed"
         rm -rf "$new"
-        [ -x "$installed/byzsgd" ] || exit
+        [ -x "$installed/$executable" ] || exit
       fi
       installed=$(cd "$installed" && pwd -P) || exit
-      LD_LIBRARY_PATH=$installed/lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH} exec "$installed/byzsgd" host "$0"
+      LD_LIBRARY_PATH=$installed/lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH} exec "$installed/$executable" host "$0"
       """
     return ["/bin/sh", "-c", script, directory]
   }

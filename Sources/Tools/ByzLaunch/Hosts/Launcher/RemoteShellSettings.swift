@@ -50,7 +50,8 @@ package struct RemoteShellSettings: Codable, Equatable {
       .map { [$0?.resolvedHost, $0?.dataPath, $0?.publicKey?.description] }
     let parts: [any Encodable] =
       [topology.launch]
-      + (shell == .ssh ? [nodes, [topology.model.python?.dataPath, "\(topology.security)"]] : [])
+      + (shell == .ssh
+        ? [nodes, [topology.model.isUserDefined ? topology.commonDataPath : nil, "\(topology.security)"]] : [])
     // Encoding texts and integers cannot fail.
     return sha256(of: parts.flatMap { Array((try? JSON.text(of: $0)) ?? Data()) }).hexadecimal
   }

@@ -1,0 +1,47 @@
+import ByzNumerics
+import ByzSchema
+import ByzText
+
+extension [ParameterShape] {
+  /// More elements than fit into any host's memory.
+  private static let maxElements = 1e11
+
+  /// About the maximum length of a key in YAML. The run's topology contains the names.
+  private static let maxKeyLength = 1000
+
+  /// Why no model can have these tensors, as the end of a sentence; nil if one can.
+  ///
+  /// - Parameter statistics: the number of tensors at the end that are not trained.
+  package func problem(statistics: Int = 0) -> String? {
+    let elements = reduce(0) { $0 + $1.shape.reduce(1.0) { $0 * Double($1) } }
+    if count <= statistics || contains(where: { $0.shape.contains { $0 < 1 } }) {
+      return "must include a trained tensor, and each needs at least one element"
+    }
+    if contains(where: { $0.shape.contains { $0 > Int32.max } }) {
+      return "must have no dimension above \(Int32.max)"
+    }
+    var names: Set<String> = []
+    if let second = first(where: { !names.insert($0.name).inserted }) {
+      return "must have unique names, and two tensors are called '\(second.name.shown())'"
+    }
+    if let long = first(where: { $0.name.yamlScalar.unicodeScalars.count > Self.maxKeyLength }) {
+      return "must have shorter names than '\(long.name.shown())'"
+    }
+    return elements <= Self.maxElements ? nil : "must fit into memory, and not have more than 1e11 elements"
+  }
+}
+
+extension Sequence<ParameterShape> {
+  /// The shapes by name, as in `{weight: [10, 784]}`.
+  package var yaml: String { "{\(map { "\($0.name.yamlScalar): \($0.shape)" }.joined(separator: ", "))}" }
+}
+
+extension Field {
+  /// Reads shapes by name, and reports any other value.
+  package func tensors() -> [ParameterShape] {
+    entries(wanted: "shapes by name, such as {weight: [10, 784]}").map { entry in
+      let lengths = member(entry).items() ?? []
+      return ParameterShape(entry.key, lengths.map { $0.integer(in: 1...Int(Int32.max), defaultValue: 1) }, fanIn: 1)
+    }
+  }
+}

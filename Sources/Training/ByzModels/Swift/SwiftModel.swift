@@ -1,0 +1,160 @@
+import ByzNumerics
+import ByzProtocol
+import ByzSchema
+import ByzSystem
+import ByzText
+import Foundation
+import Synchronization
+
+/// The workload of `model.swift`: a user's `TrainableModel`, which is compiled into their executable.
+///
+/// Any executable can read the topology, and so verify and report its runs. Only computing needs the model's code.
+package struct SwiftModel: Sendable {
+  /// What all nodes must agree on, beside the name.
+  private struct Description: Hashable {
+    let version: Int
+    let tensors: [ParameterShape]
+
+    var fields: [String] { ["version: \(version)", "tensors: \(tensors.yaml)"] }
+  }
+
+  /// The model of this executable. A `FederatedApp` sets it before any topology is read.
+  package static var compiled: (any TrainableModel)? {
+    get { compiledModel.withLock { $0 } }
+    set { compiledModel.withLock { $0 = newValue } }
+  }
+  private static let compiledModel = Mutex<(any TrainableModel)?>(nil)
+  private static let versions = 1...NumberBounds.maxValue
+
+  package let name: String
+  /// The absolute path of the data directory. Nodes can have their own.
+  package let dataPath: String
+  /// Nil if neither the topology nor the code has given it.
+  private var description: Description?
+  /// The code at hand, which may be that of another model. See `matchingCode()`.
+  private var code: (any TrainableModel)?
+
+  /// - Throws: if no topology could describe `model`.
+  package static func validate(_ model: any TrainableModel) throws(Failure) {
+    func failure(_ problem: String) -> Failure { Failure(description: "model '\(model.name.shown())': \(problem)") }
+    guard Evaluation.isMetricName(model.name) else {
+      throw failure("name must have 1 to 64 printable ASCII characters")
+    }
+    guard versions ~= model.version else {
+      throw failure("version must be from 1 to \(versions.upperBound), not \(model.version)")
+    }
+    if let problem = model.tensors.problem() { throw failure("tensors \(problem)") }
+    for tensor in model.tensors {
+      if tensor.fanIn < 1 { throw failure("the fanIn of '\(tensor.name)' must be at least 1, not \(tensor.fanIn)") }
+      if tensor.isPlaceholder || tensor.name == "__metadata__" {
+        throw failure("the name '\(tensor.name)' has a special meaning in model files; rename this tensor")
+      }
+    }
+  }
+
+  /// The same workload with the code of a valid `model`, which describes it unless the topology has done so.
+  package func computed(by model: any TrainableModel) -> SwiftModel {
+    var result = self
+    result.code = model
+    if description == nil, model.name == name { result.description = Self.description(of: model) }
+    return result
+  }
+
+  private static func description(of model: any TrainableModel) -> Description {
+    // A topology does not record the fan-in, which only the code needs.
+    Description(version: model.version, tensors: model.tensors.map { ParameterShape($0.name, $0.shape, fanIn: 1) })
+  }
+
+  /// - Throws: unless this process has the code of the model that the topology names.
+  private func matchingCode() throws(Failure) -> any TrainableModel {
+    func failure(_ problem: String) -> Failure {
+      Failure(description: "model.swift: \(problem)", nodeStatus: ExitStatus.usage)
+    }
+    guard let code else {
+      throw failure("\(executableName) does not contain the model '\(name.shown())'; use the executable that does")
+    }
+    guard code.name == name else { throw failure("must be '\(code.name)', the model's name, not '\(name.shown())'") }
+    for (stated, own) in zip(description?.fields ?? [], Self.description(of: code).fields) where stated != own {
+      throw failure(
+        "the topology has '\(stated.shown(atMost: 500))', but the code of '\(name)' has '\(own.shown(atMost: 500))'; "
+          + "use the matching build, or start a new run from a topology without version and tensors")
+    }
+    return code
+  }
+}
+
+extension SwiftModel: Hashable {
+  package static func == (left: SwiftModel, right: SwiftModel) -> Bool { left.yaml == right.yaml }
+
+  package func hash(into hasher: inout Hasher) { hasher.combine(yaml) }
+}
+
+extension SwiftModel: Workload {
+  package var tensors: [ParameterShape] { description?.tensors ?? [] }
+
+  package var isDescribed: Bool { description != nil }
+
+  package func described(seed: UInt64) throws -> SwiftModel { try computed(by: matchingCode()) }
+
+  package func initialParameters(seed: UInt64) throws -> Vector {
+    try matchingCode().checkedInitialParameters(seed: seed)
+  }
+
+  package func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
+    try matchingCode().makeSource(
+      for: Worker(index: worker, count: run.workers, directory: directory(in: run)),
+      sampler: BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch))
+  }
+
+  package func evaluator(in run: WorkloadRun) throws -> any Evaluator {
+    try matchingCode().makeEvaluator(in: directory(in: run))
+  }
+
+  private func directory(in run: WorkloadRun) -> URL {
+    URL(filePath: run.dataPath ?? dataPath, directoryHint: .isDirectory)
+  }
+
+  package func violation(of poison: Poison) -> String? {
+    "changes the examples, which only the code of a Swift model can read; choose an attack on the updates"
+  }
+
+  package var digestInput: [String] { ["model swift \(name.yamlScalar)"] + (description?.fields ?? []) }
+
+  package var yaml: [String] {
+    let fields = ["swift: \(name.yamlScalar)"] + (description?.fields ?? [])
+    return ["model: {\(fields.joined(separator: ", "))}", "data: {path: \(dataPath.yamlScalar)}"]
+  }
+}
+
+extension SwiftModel: WorkloadKind {
+  package static let keys = ["swift", "version", "tensors"]
+  package static let hasData = true
+
+  /// The schema of Python models has `tensors`.
+  package static var schema: JSONValue {
+    [
+      "swift": .anyText.described(
+        "The name of [your own model in Swift](../guides/swift.md), which is compiled into the executable that you "
+          + "run.\(DigestScope.sentence)"),
+      "version": .integer(in: versions).described(
+        "The version of a Swift model, together with its `tensors`. A run records both in its directory. Default: "
+          + "those of the executable.\(DigestScope.sentence)"),
+    ]
+  }
+
+  package static func read(_ model: Section<String>, data: Field, directory: String) -> SwiftModel? {
+    let dataPath = Section<String>(data, known: ["path"])["path"].path(in: directory) ?? directory
+    guard let name = model["swift"].text() else { return nil }
+    var result = SwiftModel(name: name, dataPath: dataPath)
+    if model["version"].value != nil || model["tensors"].value != nil {
+      let version = model["version"].required("the version that has these tensors").integer(
+        in: versions, defaultValue: 1)
+      let tensors = model["tensors"].required("the shapes of this version's tensors, by name").tensors()
+      if model["tensors"].value != nil, let problem = tensors.problem() { model["tensors"].report(problem) }
+      result.description = Description(version: version, tensors: tensors)
+    }
+    return compiled.map(result.computed) ?? result
+  }
+
+  package func check(_ model: Section<String>, workers: Int) {}
+}

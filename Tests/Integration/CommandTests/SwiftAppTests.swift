@@ -1,0 +1,52 @@
+import ByzRunStore
+import Foundation
+import TestSupport
+import Testing
+
+@testable import CommandSupport
+
+/// The example of a `FederatedApp`. The tier `guides` follows its guide, and the tier `hosts` runs it over ssh.
+@Suite(.slow, .serialized) struct SwiftAppTests {
+  private let directory = TemporaryDirectory()
+  private let topology = "\(Repository.root)/topologies/examples/houses/houses.yaml"
+  private var files: RunFiles { RunFiles(path: directory["run"]) }
+
+  private func houses(_ arguments: String...) throws -> Program.Result {
+    let path = URL(filePath: Program.path).deletingLastPathComponent().appending(path: "houses-example").path
+    return try Running(arguments, program: path).wait()
+  }
+
+  @Test func trainsWithAHostileServerAndGetsACertificate() throws {
+    let launch = try houses("launch", topology, "--run-directory", files.path)
+    #expect(launch.status == 0, "\(launch.errors)")
+    // The noise in the prices has a variance of 0.01.
+    #expect(try #require(try files.summary().loss) < 0.02)
+    let model = directory["model.safetensors"]
+    #expect(try houses("export", files.path, model).status == 0)
+
+    let described = "\(files.path)/topology.yaml"
+    #expect(try Program.run("verify", model, described).status == 0)
+    #expect(try Program.run("verify", model, described, "--set", "model.version=2").status == 1)
+    #expect(try files.report().contains("completed: 200 steps"))
+  }
+
+  @Test(arguments: ["simulate", "launch"]) func plainByzSGDSaysThatItLacksTheModel(command: String) throws {
+    let result = try Program.run(command, topology, "--run-directory", files.path)
+    #expect(result.status == 64)
+    #expect(result.errors.contains("byzsgd does not contain the model 'houses'"))
+  }
+
+  @Test func helpAndAdviceNameTheExecutable() throws {
+    for result in try [houses("--help"), houses("launch", "--help"), houses("faults"), houses("nonsense")] {
+      let text = result.output + result.errors
+      #expect(text.contains("houses-example "))
+      #expect(!text.contains("byzsgd "))
+    }
+  }
+
+  @Test func aMissingFileIsNamed() throws {
+    let result = try houses("try", "--data", directory.path, "--run-directory", files.path)
+    #expect(result.status == 1)
+    #expect(result.errors.contains("\(directory["worker-0.csv"]): No such file"))
+  }
+}

@@ -1,0 +1,62 @@
+import ByzSGD
+import Foundation
+
+/// Linear regression of a house's price on its area, age and distance to the city.
+struct Houses: TrainableModel {
+  struct House {
+    let features: [Float]
+    let price: Float
+  }
+
+  let name = "houses"
+  let version = 1
+  let tensors = [ParameterShape("weight", [3]), ParameterShape("bias", [1])]
+
+  func trainingExamples(for worker: Worker) throws -> [House] {
+    try read(worker.directory.appending(path: "worker-\(worker.index).csv"))
+  }
+
+  func testExamples(in directory: URL) throws -> [House] {
+    try read(directory.appending(path: "test.csv"))
+  }
+
+  /// The loss is the mean squared error.
+  func gradient(at parameters: [Float], for batch: Batch<House>) -> Gradient {
+    let count = Float(batch.examples.count)
+    var values = [Float](repeating: 0, count: parameters.count)
+    var loss: Float = 0
+    for house in batch.examples {
+      // The last parameter is the bias, whose input is always 1.
+      let inputs = house.features + [1]
+      let error = zip(parameters, inputs).map(*).reduce(0, +) - house.price
+      for index in values.indices { values[index] += 2 * error * inputs[index] / count }
+      loss += error * error / count
+    }
+    return Gradient(values, loss: Double(loss))
+  }
+
+  func evaluate(_ parameters: [Float], on examples: [House]) -> Evaluation {
+    Evaluation(loss: gradient(at: parameters, for: Batch(examples: examples)).loss)
+  }
+
+  /// Reads a CSV file with a header, whose last column is the price.
+  private func read(_ file: URL) throws -> [House] {
+    let text = try String(contentsOf: file, encoding: .utf8)
+    let lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
+    return try zip(1..., lines).dropFirst().filter { !$1.isEmpty }.map { number, line in
+      let cells = line.split(separator: ",", omittingEmptySubsequences: false).map { Float($0) ?? .nan }
+      guard cells.count == 4, cells.allSatisfy(\.isFinite) else {
+        throw InvalidRow(description: "\(file.path):\(number): expected four numbers")
+      }
+      return House(features: cells.dropLast(), price: cells[3])
+    }
+  }
+}
+
+struct InvalidRow: Error, CustomStringConvertible {
+  let description: String
+}
+
+@main struct App: FederatedApp {
+  static let model = Houses()
+}
