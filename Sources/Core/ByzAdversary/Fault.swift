@@ -60,7 +60,9 @@ extension Action {
       step
     case .report(.inputs(let step, _)): step
     case .save(let checkpoint): checkpoint.step
-    case .schedule, .notify, .warn, .promise, .enter, .reserve, .persist, .convict, .reject, .finish, .crash: nil
+    case .schedule, .notify, .warn, .persistGenerations, .enter, .persistSigningLimit, .persistStatement, .convict,
+      .reject, .finish, .crash:
+      nil
     }
   }
 

@@ -47,21 +47,21 @@ extension Node {
       checkpoints.save(checkpoint)
     case .warn(let warning):
       logger.warning("\(warning)")
-    case .promise(let state):
+    case .persistGenerations(let state):
       // If the final model could not be written, its file may still have that of a run with other settings.
       let hasCompleted = state.hasCompleted && checkpoints.hasJustWritten(topology.training.steps)
-      updateRestartRecord { try $0.promise(state.generations, hasCompleted: hasCompleted) }
+      updateRestartRecord { try $0.persistGenerations(state.generations, hasCompleted: hasCompleted) }
       note(departures: state.departures)
     case .enter(let generation, let retained, let claimants):
       try enter(generation, saving: retained, claimants: claimants)
-    case .reserve(let position):
-      updateRestartRecord { try $0.reserve(below: position) }
+    case .persistSigningLimit(let position):
+      updateRestartRecord { try $0.persistSigningLimit(below: position) }
     case .forward(let message, let signed, let receivers):
       try links.send(message, signed, to: receivers)
-    case .persist(let signed) where signed.statement.isOfFinalModel:
+    case .persistStatement(let signed) where signed.statement.isOfFinalModel:
       keep(finalSignature: signed)
-    case .persist(let statement):
-      updateRestartRecord { try $0.persist(statement) }
+    case .persistStatement(let statement):
+      updateRestartRecord { try $0.persistStatement(statement) }
     case .convict(let evidence):
       note(evidence)
     case .reject(let sender, let reason):

@@ -114,14 +114,14 @@ package final class RestartRecord {
 
   /// Records the node's generations, and that it has completed the run, which is never withdrawn. Both are on the disk
   /// when this returns.
-  package func promise(_ generations: GenerationRecord, hasCompleted: Bool) throws {
+  package func persistGenerations(_ generations: GenerationRecord, hasCompleted: Bool) throws {
     try write(generations.entered, generations.ready, of: Self.promising, at: Self.promisingOffset)
     if hasCompleted { try Self.write(Self.completed, at: Self.completedOffset, to: descriptor, path) }
     guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
   }
 
   /// Records that the node may sign vectors below `position`. The record is on the disk when this returns.
-  package func reserve(below position: SigningPosition) throws {
+  package func persistSigningLimit(below position: SigningPosition) throws {
     try write(position.generation, position.step, of: Self.reserving, at: Self.reservingOffset)
     guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
   }
@@ -134,7 +134,7 @@ package final class RestartRecord {
   }
 
   /// Records `statement`, the first statement of another node in this run. The record is on the disk when this returns.
-  package func persist(_ statement: SignedStatement) throws {
+  package func persistStatement(_ statement: SignedStatement) throws {
     var status = stat()
     guard fstat(descriptor, &status) == 0 else { throw Self.failure(at: path) }
     // An incomplete statement at the end is overwritten.

@@ -163,7 +163,7 @@ extension Cluster {
     case .save(let checkpoint):
       _ = save([checkpoint], of: id)
       return id.role == .server ? .saved(checkpoint) : nil
-    case .promise(let state):
+    case .persistGenerations(let state):
       nodes[id]?.promised = state
     case .enter(let generation, let checkpoints, _):
       timers.removeAll { $0.node == id }
@@ -173,7 +173,8 @@ extension Cluster {
     case .finish, .diverge, .crash:
       crash(id)
       nodes[id]?.status = Transcript.describe(action)
-    case .schedule, .report, .notify, .warn, .reject, .forward, .reserve, .persist, .convict, .leak, .garble:
+    case .schedule, .report, .notify, .warn, .reject, .forward, .persistSigningLimit, .persistStatement, .convict,
+      .leak, .garble:
       break
     }
     return nil

@@ -43,7 +43,7 @@ import Testing
   private func finishing(with value: Float) -> Event { .gradient(step: 0, draw: 0, Vector([value]), loss: 0) }
 
   private func persisted(_ actions: [Action]) -> [SignedStatement] {
-    actions.compactMap { if case .persist(let signed) = $0 { signed } else { nil } }
+    actions.compactMap { if case .persistStatement(let signed) = $0 { signed } else { nil } }
   }
 
   private func sent(_ actions: [Action]) -> [Message] {
@@ -53,7 +53,8 @@ import Testing
   @Test func aServerSignsOnceInAGeneration() {
     var server = node(Finishing())
     let actions = server.handle(finishing(with: 7), at: .zero)
-    let reserved: SigningPosition? = if case .reserve(let position)? = actions.first { position } else { nil }
+    let reserved: SigningPosition? =
+      if case .persistSigningLimit(let position)? = actions.first { position } else { nil }
     #expect(reserved == SigningPosition(step: 4))
     let signatures = persisted(actions)
     #expect(signatures.map(\.statement) == [Statement(by: .server(0), of: .finalModel, Vector([7]).hash)])

@@ -52,7 +52,7 @@ import Testing
   }
 
   private func promises(in actions: [Action]) -> [CrossGenerationState.Durable] {
-    actions.compactMap { if case .promise(let state) = $0 { state } else { nil } }
+    actions.compactMap { if case .persistGenerations(let state) = $0 { state } else { nil } }
   }
 
   @Test func aGenerationDoesNotEraseTheMemoryOfTheRule() throws {

@@ -304,14 +304,14 @@ extension Transcript {
     case .report(.counted(let step, let counts)):
       "counted \(step): "
         + counts.sorted { $0.key < $1.key }.map { "\($0.key) \(describe($0.value))" }.joined(separator: ", ")
-    case .reserve(let position):
+    case .persistSigningLimit(let position):
       "reserve below \(position.step)" + (position.generation > 0 ? " in generation \(position.generation)" : "")
     case .warn(let warning): "warn \("\(warning)".prefix { $0 != "," && $0 != ":" })"
-    case .promise(let state): "promise \(state.generations.entered) \(state.generations.ready)"
+    case .persistGenerations(let state): "promise \(state.generations.entered) \(state.generations.ready)"
     case .enter(let generation, _, let claimants):
       "enter \(generation)" + (claimants.isEmpty ? "" : ", claimed by \(list(claimants))")
     case .forward(let message, _, let receivers): "forward \(describe(message)) to \(list(receivers))"
-    case .persist(let signed): "persist \(signed.text)"
+    case .persistStatement(let signed): "persist \(signed.text)"
     case .convict(let evidence): "convict \(evidence.author)"
     case .reject(let sender, let reason): "reject \(sender): \(reason)"
     case .diverge(let step): "diverge at \(step)"

@@ -13,7 +13,7 @@ import Testing
     let record = try RestartRecord(in: directory, run: "ab12")
     #expect(record.reserved == nil)
     for step in [3, 1_000_000, 40] {
-      try record.reserve(below: SigningPosition(step: step))
+      try record.persistSigningLimit(below: SigningPosition(step: step))
       #expect(record.reserved?.step == step)
       #expect(try RestartRecord(in: directory, run: "ab12").reserved?.step == step)
     }
@@ -24,17 +24,17 @@ import Testing
     let record = try open()
     #expect(record.previous == nil)
     #expect(try open().previous == CrossGenerationState.Durable())
-    try record.reserve(below: SigningPosition(step: 500))
+    try record.persistSigningLimit(below: SigningPosition(step: 500))
     try record.note(signing: SigningPosition(step: 499))
     var state = CrossGenerationState.Durable(generations: GenerationRecord(entered: 1, ready: 2))
     for departures in [[NodeID.worker(3): 120, .server(1): 7], [:]] {
       state.departures = departures
       try record.note(departures: departures)
-      try record.promise(state.generations, hasCompleted: state.hasCompleted)
+      try record.persistGenerations(state.generations, hasCompleted: state.hasCompleted)
       #expect(try open().previous == state)
       state.hasCompleted = true
     }
-    try record.reserve(below: SigningPosition(generation: 1, step: 408))
+    try record.persistSigningLimit(below: SigningPosition(generation: 1, step: 408))
     try record.note(signing: SigningPosition(generation: 1, step: 400))
     #expect(try open().reserved == SigningPosition(generation: 1, step: 401))
   }
@@ -43,10 +43,10 @@ import Testing
   /// one.
   @Test func eachRunHasItsOwnRecord() throws {
     let first = try RestartRecord(in: directory, run: "ab12")
-    try first.reserve(below: SigningPosition(step: 7))
+    try first.persistSigningLimit(below: SigningPosition(step: 7))
     let second = try RestartRecord(in: directory, run: "cd34")
     #expect(second.reserved == nil && second.incarnation != first.incarnation)
-    try second.reserve(below: SigningPosition(step: 3))
+    try second.persistSigningLimit(below: SigningPosition(step: 3))
     #expect(try RestartRecord(in: directory, run: "ab12").reserved?.step == 7)
   }
 
@@ -64,7 +64,7 @@ import Testing
       try RestartRecord(in: directory, run: "ab12", uptime: uptime)
     }
     let record = try open("monday")
-    try record.reserve(below: SigningPosition(step: 64))
+    try record.persistSigningLimit(below: SigningPosition(step: 64))
     #expect(try open("monday").reserved?.step == 64)
     for (step, signed) in [(7, 8), (7, 8), (3, 8), (20, 21)] {
       try record.note(signing: SigningPosition(step: step))
@@ -72,17 +72,17 @@ import Testing
       #expect(try open("tuesday").reserved?.step == 64 && open(nil).reserved?.step == 64)
     }
     // The next reservation starts from the last signed step, so it can be lower than the previous one.
-    try open("monday").reserve(below: SigningPosition(step: 22))
+    try open("monday").persistSigningLimit(below: SigningPosition(step: 22))
     #expect(try open("monday").reserved?.step == 21 && open("tuesday").reserved?.step == 22)
   }
 
   /// A host can stop during a write.
   @Test func incompleteLinesAreIgnored() throws {
     let record = try RestartRecord(in: directory, run: "ab12")
-    try record.reserve(below: SigningPosition(step: 900))
+    try record.persistSigningLimit(below: SigningPosition(step: 900))
     let path = "\(directory)/ab12"
     let old = try Data(contentsOf: URL(filePath: path))
-    try record.reserve(below: SigningPosition(step: 1111))
+    try record.persistSigningLimit(below: SigningPosition(step: 1111))
     let new = try Data(contentsOf: URL(filePath: path))
     #expect(old.count == new.count)
     for length in 0...new.count {
@@ -103,13 +103,13 @@ import Testing
     }
     func open() throws -> RestartRecord { try RestartRecord(in: directory, run: "ab12") }
     let incarnation = try open().incarnation
-    for statement in statements.prefix(3) { try open().persist(statement) }
+    for statement in statements.prefix(3) { try open().persistStatement(statement) }
     // The host stops during a write.
     let file = try FileHandle(forUpdating: URL(filePath: "\(directory)/ab12"))
     try file.seekToEnd()
     try file.write(contentsOf: Data([1, 2, 3]))
-    try open().reserve(below: SigningPosition(step: 40))
-    for statement in statements.suffix(2) { try open().persist(statement) }
+    try open().persistSigningLimit(below: SigningPosition(step: 40))
+    for statement in statements.suffix(2) { try open().persistStatement(statement) }
     let record = try open()
     #expect(record.persistedStatements(in: quorums, steps: 10) == statements)
     #expect(record.incarnation == incarnation && record.reserved?.step == 40)

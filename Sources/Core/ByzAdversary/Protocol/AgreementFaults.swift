@@ -219,7 +219,7 @@ struct WithheldModels: Fault {
       let hash = generator.uniform() < falseShare ? model.hash.complement : model.hash
       let naming = Action.send(.hash(kind, step: step, hash), to: receivers)
       return naming.restricted { kind == ($0.role == .worker ? .model : .gatherModel) }
-    case .send(.input, _), .send(.statements(.finalModel, _), _), .persist:
+    case .send(.input, _), .send(.statements(.finalModel, _), _), .persistStatement:
       return []
     default:
       return [action]

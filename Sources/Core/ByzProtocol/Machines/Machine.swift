@@ -125,7 +125,7 @@ package enum Timer: Hashable, Sendable {
 ///
 /// Perform actions in order, because a node can crash between any two:
 ///
-/// 1. `reserve`, `persist` and `promise` must be on disk before the next action, so that a restarted node knows what it
+/// 1. What an action persists must be on disk before the next action, so that a restarted node knows what it
 ///    may have signed and said.
 /// 2. `convict` comes before the proof is sent, so that the node can always send it again.
 /// 3. `save` may complete at any time, except for the last step.
@@ -150,16 +150,16 @@ package enum Action: Sendable {
   /// Tell the operator.
   indirect case warn(ResumeWarning)
   /// Persist the state that the node needs after a restart, such as its generation.
-  indirect case promise(CrossGenerationState.Durable)
+  indirect case persistGenerations(CrossGenerationState.Durable)
   /// Move the links to this generation, cancel all timers except those of faults, and write the checkpoints to disk.
   /// The next event must be `restored`. `claimants` are the nodes that said they had restarted, in the generation that
   /// ends or a later one.
   case enter(generation: Int, saving: [Checkpoint], claimants: [NodeID])
   /// Persist a limit below which this node may sign vectors. After a restart it signs nothing below that limit, so it
   /// cannot contradict itself (`SigningGuard`).
-  case reserve(below: SigningPosition)
+  case persistSigningLimit(below: SigningPosition)
   /// Persist a signed statement: either the first one known from its author, or a signature of a final model.
-  case persist(SignedStatement)
+  case persistStatement(SignedStatement)
   /// Persist this proof that a node has equivocated.
   case convict(Evidence)
   /// Count the message just received from this peer as dropped.

@@ -88,7 +88,7 @@ struct Completion {
     state.finished.insert(id)
     guard id.role == .server else { return [] }
     state.durable.hasCompleted = true
-    return last.map { .save($0) } + [.promise(state.durable)]
+    return last.map { .save($0) } + [.persistGenerations(state.durable)]
   }
 
   /// Whether an honest worker waits for the final model, which restarted servers may be unable to sign. Only servers

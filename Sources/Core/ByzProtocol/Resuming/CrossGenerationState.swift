@@ -5,8 +5,8 @@ import ByzAggregation
 /// Each generation has a new machine, which begins with the node's checkpoints and with this state. Everything else
 /// that the previous machine knew is gone. `GenerationMachine` owns the state.
 package struct CrossGenerationState: Sendable {
-  /// The part that also outlives the process, since `Action.promise` writes it to the disk. It belongs to one digest of
-  /// the topology, and `byzsgd resume` begins without it.
+  /// The part that also outlives the process, since `Action.persistGenerations` writes it to the disk. It belongs
+  /// to one digest of the topology, and `byzsgd resume` begins without it.
   package struct Durable: Hashable, Sendable {
     /// Lives as long as the run.
     package var generations: GenerationRecord

@@ -189,13 +189,13 @@ package struct GenerationMachine: Machine {
     state.durable.departures[peer] = step
     writesForPeer[peer, default: 0] += 1
     guard writesForPeer[peer, default: 0] <= Self.maxWritesForPeer else { return actions }
-    let promise = Action.promise(state.durable)
-    // If the event completed the run, `actions` already has a `promise` that lacks this change. Replace it in place,
+    let write = Action.persistGenerations(state.durable)
+    // If the event completed the run, `actions` already has a write that lacks this change. Replace it in place,
     // because it must follow the write of the checkpoint.
-    guard let index = actions.firstIndex(where: { if case .promise = $0 { true } else { false } }) else {
-      return [promise] + actions
+    guard let index = actions.firstIndex(where: { if case .persistGenerations = $0 { true } else { false } }) else {
+      return [write] + actions
     }
-    actions[index] = promise
+    actions[index] = write
     return actions
   }
 
@@ -307,11 +307,11 @@ extension GenerationMachine {
     let record = agreement.record
     if record == previous { return voting == previousVoting ? [] : sendVote(to: peers) }
     state.durable.generations = record
-    guard record.entered > previous.entered else { return [.promise(state.durable)] + sendVote(to: peers) }
+    guard record.entered > previous.entered else { return [.persistGenerations(state.durable)] + sendVote(to: peers) }
     stallTimeout.enterGeneration(at: now)
     let claimants = agreement.claimants(since: previous.entered) + (standing == .restarted ? [id] : [])
     return [
-      .promise(state.durable),
+      .persistGenerations(state.durable),
       .enter(generation: record.entered, saving: machine.checkpoints, claimants: claimants.sorted()),
     ]
   }

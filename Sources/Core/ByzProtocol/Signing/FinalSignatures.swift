@@ -76,7 +76,7 @@ struct FinalSignatures {
   private mutating func keep(_ signed: SignedStatement) -> [Action] {
     guard !isKnown(signed.statement) else { return [] }
     known = known.filter { $0.statement.generation == signed.statement.generation } + [signed]
-    return [.persist(signed)]
+    return [.persistStatement(signed)]
   }
 
   private func isKnown(_ new: Statement) -> Bool {

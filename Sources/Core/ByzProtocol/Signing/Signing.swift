@@ -28,7 +28,8 @@ package struct Signing: Sendable {
   package let proofs: [Evidence]
   /// A random number that stays the same after a restart, unless the node has lost its records.
   package let incarnation: Statement.Hash
-  /// The target time between two `Action.reserve` writes. The node adapts the number of reserved steps to it.
+  /// The target time between two `Action.persistSigningLimit` writes. The node adapts the number of reserved steps
+  /// to it.
   package let reservationInterval: Duration
   /// The hash that the certificate of an exported model is about. A simulated run exports nothing.
   package var exportedHash: @Sendable (Vector) -> Statement.Hash = { $0.hash }

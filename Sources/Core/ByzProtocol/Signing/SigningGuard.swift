@@ -140,7 +140,7 @@ struct SigningGuard {
     let end = max(position.step + 1, min(position.step + reservedSteps, configuration.training.steps))
     reserved = SigningPosition(generation: generation, step: end)
     reservedAt = time
-    return [.reserve(below: reserved)]
+    return [.persistSigningLimit(below: reserved)]
   }
 
   private mutating func performDeferred(at time: Duration) -> [Action] {
@@ -239,7 +239,7 @@ extension SigningGuard {
     }
     state = .signing(from: SigningPosition())
     // The node records that it has signed nothing, in case it is restarted before its first vector.
-    return [.reserve(below: SigningPosition())] + performDeferred(at: time)
+    return [.persistSigningLimit(below: SigningPosition())] + performDeferred(at: time)
   }
 
   /// Looks for the step s of rule 4, which n - f partners have reached, in the statements of arriving vectors.

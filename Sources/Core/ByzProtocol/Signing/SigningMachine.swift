@@ -282,7 +282,7 @@ package struct SigningMachine: Machine {
     let author = signed.statement.author
     guard author == id || author.role != id.role, firstStatements[author] == nil else { return [] }
     firstStatements[author] = signed
-    return [.persist(signed)]
+    return [.persistStatement(signed)]
   }
 
   private mutating func convict(_ proofs: [Evidence], at time: Duration) -> [Action] {

@@ -34,7 +34,7 @@ struct CertificateChecker {
     case .notify(.finalModel(let model, _)), .report(.updated(lastStep, let model, _, _, _)),
       .report(.adopted(lastStep, let model, _)), .report(.resumed(lastStep, let model)):
       finalModels[node] = model.hash
-    case .persist(let signed) where signed.statement.isOfFinalModel:
+    case .persistStatement(let signed) where signed.statement.isOfFinalModel:
       statements[node, default: []].insert(signed.statement)
     default: break
     }

@@ -123,8 +123,8 @@ struct Checker {
       if !roster.isServer(number), !concluded.contains(number) {
         report(.result, number, "ended without the final model")
       }
-    case .send, .forward, .garble, .leak, .computeGradient, .schedule, .save, .warn, .promise, .enter, .reserve,
-      .persist, .reject:
+    case .send, .forward, .garble, .leak, .computeGradient, .schedule, .save, .warn, .persistGenerations, .enter,
+      .persistSigningLimit, .persistStatement, .reject:
       break
     }
   }

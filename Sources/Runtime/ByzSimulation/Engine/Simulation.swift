@@ -412,14 +412,14 @@ package final class Simulation {
       nodes[node].unsyncedStep = checkpoint.step < configuration.training.steps ? checkpoint.step : nil
     case .warn(let warning):
       try trace(.warned(warning), at: node)
-    case .promise(let state):
+    case .persistGenerations(let state):
       nodes[node].disk.promised = state
     case .enter(let generation, let retained, let claimants):
       try trace(.entered(generation: generation, claimants: claimants), at: node)
       try enter(generation, saving: retained, by: node)
-    case .reserve(let position):
+    case .persistSigningLimit(let position):
       nodes[node].disk.reserved = position
-    case .persist(let statement):
+    case .persistStatement(let statement):
       nodes[node].disk.statements.append(statement)
       let isOwn = isHonest[node] && statement.statement.author == roster.id(node)
       if isOwn, statement.statement.isOfFinalModel, signatures.contradicts(statement) {
