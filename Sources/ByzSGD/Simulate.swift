@@ -11,7 +11,7 @@ import Foundation
 public struct TrainingResult: Sendable {
   /// The final model, in the order of its tensors. It is the coordinate-wise median of the servers' models.
   public let parameters: [Float]
-  /// The quality of the honest servers' final models, as in the run's summary; nil if they have measured no finite loss.
+  /// The quality of the honest servers' final models, as in the summary; nil if they have measured no finite loss.
   public let evaluation: Evaluation?
   /// What may make the result worse than expected, such as lost workers or skipped gradients, a sentence each.
   public let warnings: [String]
@@ -63,16 +63,17 @@ public func simulate(
 
 private func run(_ topology: Topology, in directory: RunDirectory) throws -> TrainingResult {
   let display = Display(isQuiet: true)
-  let summary = try SimulatedRun(topology, directory: directory, display: display, isInterrupted: { Task.isCancelled })
-    .run()
+  let run = try SimulatedRun(topology, directory: directory, display: display, isInterrupted: { Task.isCancelled })
+  let summary = try run.run()
   guard summary.outcome == .completed else {
     let headline = "\(summary.outcome.rawValue) after \(summary.steps) steps"
     throw Failure(description: ([headline] + summary.reasons + summary.fallbackLines).joined(separator: "\n"))
   }
+  let failures = run.failures.map { "\($0.key): \($0.value)" }.sorted()
   return TrainingResult(
     parameters: try directory.medianModel(in: topology).parameters.elements,
     evaluation: summary.loss.map { Evaluation(accuracy: summary.accuracy, loss: $0, metrics: summary.metrics ?? [:]) },
-    warnings: summary.reasons + summary.lost.map { "\($0) was lost" } + summary.fallbackLines
+    warnings: failures + summary.lost.map { "\($0) was lost" } + summary.fallbackLines
       + summary.findings.map(\.sentence) + summary.warnings)
 }
 

@@ -29,7 +29,9 @@ private struct Mean: TrainableModel {
   }
 }
 
-private struct OutOfCoffee: Error {}
+private struct OutOfCoffee: LocalizedError {
+  let errorDescription: String? = "no coffee"
+}
 
 @Suite struct SimulateTests {
   private let directory = TemporaryDirectory()
@@ -73,9 +75,9 @@ private struct OutOfCoffee: Error {}
   @Test func aMistakeInTheModelIsNamed() {
     let weight = ParameterShape("w", [1])
     let mistakes: [(Mean, String)] = [
-      (Mean(alter: { _, _ in throw OutOfCoffee() }), "model 'mean': gradient(at:for:): OutOfCoffee()"),
+      (Mean(alter: { _, _ in throw OutOfCoffee() }), "model 'mean': gradient(at:for:): no coffee"),
       (Mean(alter: { _, _ in [1, 2] }), "gradient(at:for:): returned 2 values, but the tensors have 1 elements"),
-      (Mean(alter: { _, _ in [.nan] }), "NaN"),
+      (Mean(alter: { _, _ in [.nan] }), "most of its recent gradients were non-finite"),
       (Mean(start: []), "initialParameters(seed:): returned 0 values"),
       (Mean(start: [.infinity]), "initialParameters(seed:): returned an infinite or NaN parameter"),
       (Mean(examples: { _ in [] }), "returned no examples"),

@@ -235,7 +235,7 @@ def draw_sweep(program: Path) -> None:
     """Follows the guide to sweeps, which prints its table, and keeps the figure that the program draws."""
     guide = (PAGES / "guides/sweeps.md").read_text()
     clone = Path("sweep")
-    shutil.copytree(PAGES.parent / "topologies", clone / "topologies")
+    shutil.copytree(PAGES.parent / "topologies", clone / "topologies", ignore=shutil.ignore_patterns(".build"))
     os.symlink(PAGES.parent / "Datasets", clone / "Datasets")
     for name, text in re.findall(r"`(topologies/[\w.]+)`:\n\n```\w+\n(.*?)```", guide, re.S):
         (clone / name).write_text(text)

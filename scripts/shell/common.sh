@@ -88,6 +88,11 @@ install_debian() {
     fail_with debootstrap "debootstrap should install Debian $2"
 }
 
+# copy_topologies DIRECTORY: copies `topologies` into it, without what builds and runs of the examples have left.
+copy_topologies() {
+  tar --create --directory="$root" --exclude=.build --exclude=runs topologies | tar --extract --directory="$1"
+}
+
 has_ended() { ! kill -0 "$1" 2>/dev/null; }
 
 now() { date +%s.%N; }

@@ -130,7 +130,7 @@ final class Watchdog {
     }
     let message = topology.stallMessage(
       of: id, at: step, for: time, silent: silent, isStalled: isStalled,
-      mayAwaitPrograms: topology.model.python != nil && stall.mayAwaitPrograms(after: time))
+      mayAwaitPrograms: topology.model.isUserDefined && stall.mayAwaitPrograms(after: time))
     log.logger.notice("\(message)")
     if isStalled, id.role == .worker, step > 0 || wasRestarted, !topology.hasQuorum(for: id, without: silent) {
       log.logger.notice("\(Topology.adviceAfterMissedEnd)")

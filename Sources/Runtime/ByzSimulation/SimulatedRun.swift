@@ -23,7 +23,7 @@ package final class SimulatedRun {
   /// The last notice of each node, until it continues.
   private var notices: [NodeID: Notice] = [:]
   /// The errors that have ended nodes.
-  private var failures: [NodeID: String] = [:]
+  package private(set) var failures: [NodeID: String] = [:]
   private let showProgress: () -> Void
   private var now = VirtualTime.start
   private let common = CommonExamples()

@@ -14,6 +14,7 @@ package struct Failure: Error, NodeError, Hashable, CustomStringConvertible {
 extension Error {
   /// A message with file and reason, which Foundation's errors lack by default.
   package var inWords: String {
+    if let message = (self as? any LocalizedError)?.errorDescription { return message }
     guard let error = self as? CocoaError, let path = error.filePath ?? error.url?.path else { return "\(self)" }
     let reason = (error.underlying as? POSIXError).map { String(cString: strerror($0.code.rawValue)) }
     return "\(path): \(reason ?? error.localizedDescription)"

@@ -168,6 +168,7 @@ package struct Admission {
   @discardableResult package func confine(
     _ topology: Topology, for nodes: [NodeID], reading data: [String]? = nil, as sealed: SealedProgram? = nil
   ) throws -> Bool {
+    try checkSwiftModel(of: topology, for: nodes)
     let code = topology.code(of: nodes)
     guard let directory = code.first?.source.directory else { return false }
     // The proposer decides how deep the program lies.
@@ -213,6 +214,21 @@ package struct Admission {
     Confinement.current = Confinement(directory: directory, copy: program.copy, data: data, sandbox: sandbox)
     try SandboxOptions.Choice(sandbox: wantsSandbox, grants: grants).passOn()
     return true
+  }
+
+  /// A Swift model is part of this executable, so it cannot be confined. But a partner may have chosen its data.
+  ///
+  /// - Throws: if the user expects a sandbox.
+  package func checkSwiftModel(of topology: Topology, for nodes: [NodeID]) throws {
+    guard let model = topology.model as? SwiftModel, !hasLauncher else { return }
+    if choice.sandbox == true || choice.grants != Grants() {
+      try require(
+        !topology.code().isEmpty, "\(model.caveat); leave out --sandbox and the options that begin with --allow")
+      note("warning: \(model.caveat)")
+    }
+    guard site != nil || TopologyFile(path: path).isInRun || isReceived(topology) else { return }
+    let paths = nodes.filter(topology.hasData).map { realPath(topology.nodes[$0]?.dataPath ?? model.dataPath) }
+    for path in Set(paths).sorted() { note("note: the model's data are in \(path.sanitized(atMost: .max))") }
   }
 
   /// A private worker can add charges to its ledger, but cannot change the limit.

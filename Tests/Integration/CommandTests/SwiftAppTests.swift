@@ -28,6 +28,20 @@ import Testing
     #expect(try Program.run("verify", model, described).status == 0)
     #expect(try Program.run("verify", model, described, "--set", "model.version=2").status == 1)
     #expect(try files.report().contains("completed: 200 steps"))
+
+    // No certificate covers compiled code, and the sender of a run directory has chosen its data.
+    #expect(try houses("verify", model, described, "--program", directory.path).errors.contains("is compiled code"))
+    #expect(try houses("evaluate", files.path).errors.contains("examples/houses/data\n"))
+    let resumed = try houses("resume", files.path, "--set", "training.steps=210")
+    #expect(resumed.status == 0, "\(resumed.errors)")
+    #expect(resumed.errors.contains("examples/houses/data\n"))
+  }
+
+  @Test func aSandboxIsRefused() throws {
+    for result in try [houses("try", "--sandbox"), houses("simulate", topology, "--sandbox")] {
+      #expect(result.status == 64)
+      #expect(result.errors.contains("it has no sandbox"))
+    }
   }
 
   @Test(arguments: ["simulate", "launch"]) func plainByzSGDSaysThatItLacksTheModel(command: String) throws {

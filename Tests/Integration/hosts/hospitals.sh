@@ -20,7 +20,7 @@ make_hospitals() {
   unset XDG_STATE_HOME
   for host in ward lab; do close_firewall "$host"; done
   for host in "${hosts[@]}"; do
-    cp -r "$root/topologies" "$(home "$host")"
+    copy_topologies "$(home "$host")"
     ln -s "$work/mail" "$(home "$host")"
     type_on "$host" "me=${names[$host]}"
   done

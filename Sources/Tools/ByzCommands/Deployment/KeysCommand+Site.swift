@@ -1,5 +1,6 @@
 import ByzCrypto
 import ByzLaunch
+import ByzModels
 import ByzProtocol
 import ByzReport
 import ByzSystem
@@ -48,6 +49,7 @@ extension KeysCommand {
     for warning in topology.warnings + warningsForSites(in: topology) + (terms.program?.warnings ?? []) {
       note("warning: \(warning)")
     }
+    if let model = topology.model as? SwiftModel { note("warning: \(model.caveat)") }
     if !changes.isEmpty {
       note(
         (["warning: the terms have changed since they were last shown, among them:"] + changes).joined(

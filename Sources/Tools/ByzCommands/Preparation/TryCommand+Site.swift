@@ -40,8 +40,9 @@ extension TryCommand {
       let data = result.sample.map { "\($0.examples) validation examples" } ?? "its validation data"
       return "\(worker) after \(steps) steps alone: \(result.text(naming: proposal.classNames)), on \(data)\n"
     }
+    let advice = (proposal.model as? SwiftModel)?.caveat ?? "pass any grants to keys --site, too"
     return try finish(
-      printing: lines.joined() + "the proposal runs at \(site.shown()); pass any grants to keys --site, too\n")
+      printing: lines.joined() + "the proposal runs at \(site.shown()); \(advice)\n")
   }
 
   private func readProposal(at site: String) throws -> (Topology, nodes: [NodeID]) {

@@ -18,7 +18,7 @@ struct TryCommand: Command {
       Trains your model with one worker and one server, so that you find mistakes before a distributed run. It needs \
       no topology:
 
-        \(executableName) try model.py --set training.steps=200
+        \(executableName) try \(SwiftModel.compiled == nil ? "model.py" : "--data data") --set training.steps=200
 
       Unless you set training.steps, a script that calls byzsgd.join trains as long as it would standalone. You can \
       also pass the directory of a Flower app:
@@ -77,7 +77,8 @@ struct TryCommand: Command {
     if let site { return try tryProposal(at: site) }
     try require(
       !["yaml", "yml"].contains(program.fileExtension),
-      "\(program): a topology needs --site, with the name of your site")
+      "\(program): a topology needs --site, with the name of your site"
+        + (SwiftModel.compiled == nil ? "" : "; to try only the model, leave it out, and pass --data"))
     // If the program misses a file, its error then names the options of this command.
     setenv("BYZSGD_TRY", "1", 1)
     let display = Display(isQuiet: terminal.quiet)
@@ -153,6 +154,7 @@ struct TryCommand: Command {
     let given = try readTopology(
       named: model.name, model: "swift: \(model.name.yamlScalar)", serverData: testData ?? data,
       defaultData: FileManager.default.currentDirectoryPath)
+    try Admission(program, sandbox).checkSwiftModel(of: given, for: given.quorums.nodeIDs)
     try requireSimulable(given.training.steps, of: "training.steps")
     return try CodeConsent(beside: nil, files: []).prepare(program, running: \.quorums.nodeIDs) { given }
   }

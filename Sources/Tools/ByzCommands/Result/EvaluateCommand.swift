@@ -85,6 +85,10 @@ struct EvaluateCommand: Command {
     guard let path = dataPath else { return topology }
     return topology.with {
       for node in topology.quorums.nodeIDs { $0.nodes[node]?.dataPath = path }
+      if var model = topology.model as? SwiftModel {
+        model.dataPath = path
+        $0.model = model
+      }
       guard var model = topology.model.python else { return }
       model.dataPath = path
       $0.model = model
@@ -102,6 +106,8 @@ struct EvaluateCommand: Command {
   private func evaluateRun() throws -> Int32 {
     try require(code.files.isEmpty, "--code: name the program after the run directory instead")
     var found = try choice.model(inRun: model)
+    try require(
+      !compareAlone || !(found.topology.model is SwiftModel), "--compare-alone: a Swift model has no validation data")
     try require(
       !compareAlone || found.trustedNodes != nil && kind != .test,
       "--compare-alone needs one site's validation data; name the site with --site, and leave out --test")
@@ -141,6 +147,11 @@ struct EvaluateCommand: Command {
       admission.namedPaths = [dataPath].compactMap(\.self)
       let data = programData(in: topology, of: found.trustedNodes)
       topology = topology.computing(with: try found.program(at: program, reading: data, admission))
+    } else if topology.model is SwiftModel {
+      // Without own nodes, it reads the common data.
+      let reading = found.trustedNodes == nil ? topology.with { $0.nodes = [:] } : topology
+      try choice.admission(for: found, code.sandbox)
+        .checkSwiftModel(of: reading, for: found.trustedNodes ?? topology.quorums.serverIDs)
     }
     let evaluator = ModelEvaluator(
       parameters: found.parameters, step: found.step, topology: topology, dataPath: dataPath,

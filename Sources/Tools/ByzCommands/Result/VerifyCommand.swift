@@ -1,4 +1,5 @@
 import ArgumentParser
+import ByzModels
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
@@ -59,6 +60,7 @@ struct VerifyCommand: Command {
       topology.quorums.serverIDs.allSatisfy { topology.publicKeys[$0] != nil },
       "\(options.topology) lacks the servers' public keys. Either the run had no signatures, and so no certificate, or "
         + "this is not the topology exactly as the nodes ran it, which is the topology.yaml of a run directory")
+    if let model = topology.model as? SwiftModel { try require(program == nil, "--program: \(model.caveat)") }
     let sealed = try checkingUsage(of: "--program") {
       try program.map { try SealedProgram(directory: RunDirectory.absolute($0), in: topology) }
     }

@@ -1,4 +1,5 @@
 import ByzCrypto
+import ByzModels
 import ByzProtocol
 import ByzReport
 import ByzRunStore
@@ -136,6 +137,9 @@ package struct Terms {
     }
     if let server = topology.quorums.serverIDs.first(where: { topology.nodes[$0]?.address == nil }) {
       return "\(server) has no address, so other sites cannot reach it; add one to its entry"
+    }
+    if let model = topology.model as? SwiftModel {
+      do { _ = try model.described(seed: topology.seed) } catch { return "\(error)" }
     }
     return topology.isDescribed
       ? topology.programProblem : "\(topology.programField): \(TopologyReport.howToDescribe(topology, at: path))"

@@ -99,10 +99,7 @@ package struct TopologyReport {
   }
 
   private func code(listing maxModules: Int) -> String? {
-    let compiled = (topology.model as? SwiftModel).map {
-      "the model '\($0.name.shown())' is compiled code, which has no sandbox and which no digest covers; "
-        + "build it yourself"
-    }
+    let compiled = (topology.model as? SwiftModel)?.caveat
     let parts = [compiled, pythonCode(listing: maxModules)].compactMap(\.self)
     return parts.isEmpty ? nil : parts.joined(separator: "\n")
   }

@@ -28,11 +28,17 @@ package struct SwiftModel: Sendable {
 
   package let name: String
   /// The absolute path of the data directory. Nodes can have their own.
-  package let dataPath: String
+  package var dataPath: String
   /// Nil if neither the topology nor the code has given it.
   private var description: Description?
   /// The code at hand, which may be that of another model. See `matchingCode()`.
   private var code: (any TrainableModel)?
+
+  /// What a user who knows Python programs must not expect.
+  package var caveat: String {
+    "the model '\(name.shown())' is compiled code: it has no sandbox, "
+      + "and hashes cover only its name, version and tensors"
+  }
 
   /// - Throws: if no topology could describe `model`.
   package static func validate(_ model: any TrainableModel) throws(Failure) {

@@ -44,7 +44,8 @@ struct Houses: TrainableModel {
     let text = try String(contentsOf: file, encoding: .utf8)
     let lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
     return try zip(1..., lines).dropFirst().filter { !$1.isEmpty }.map { number, line in
-      let cells = line.split(separator: ",", omittingEmptySubsequences: false).map { Float($0) ?? .nan }
+      let cells = line.split(separator: ",", omittingEmptySubsequences: false)
+        .map { Float($0.trimmingCharacters(in: .whitespaces)) ?? .nan }
       guard cells.count == 4, cells.allSatisfy(\.isFinite) else {
         throw InvalidRow(description: "\(file.path):\(number): expected four numbers")
       }

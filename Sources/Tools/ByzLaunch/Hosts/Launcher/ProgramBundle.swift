@@ -1,3 +1,4 @@
+import ByzModels
 import ByzPythonBridge
 import ByzSystem
 import ByzText
@@ -107,13 +108,14 @@ extension ProgramBundle {
   /// `touch` keeps the `ProgramCache` of another version from removing this one.
   /// With `tar -o` the files belong to the remote account, even to root: user IDs may differ between hosts.
   func command(serving directory: String) -> [String] {
+    let howToBuild = SwiftModel.compiled == nil ? "scripts/package makes a Debian package" : "build it"
     let script = """
       executable=\(executableName.shellQuoted)
       machine=$(uname -m 2>/dev/null) || machine=\(Self.architecture)
       if [ "$machine" != \(Self.architecture) ]; then
         command -v "$executable" >/dev/null && exec "$executable" host "$0"
         echo "this host is $machine, and cannot run the launcher's $executable for \(Self.architecture)" >&2
-        echo "install the same version in its PATH: scripts/package makes a Debian package on any $machine host" >&2
+        echo "install the same version in its PATH: \(howToBuild) on any $machine host" >&2
         exit 126
       fi
       installed=$HOME/\(HostPaths.cacheInHome)/\(name)
