@@ -71,6 +71,17 @@ import Testing
       .replacing("public_examples: precious, ", with: "")
   }
 
+  /// A Swift model, whose name is that of a secret file.
+  private var trapWithSwiftModel: String {
+    """
+    model: {swift: \(home)/evil.py, version: 1, tensors: {weight: [2]}}
+    data: {path: \(home)/data}
+    servers: {count: 1}
+    workers: {count: 1}
+
+    """
+  }
+
   /// Runs the program, and checks that it neither hangs nor executes code nor reads secret files.
   private func run(_ arguments: String..., sourceLocation: SourceLocation = #_sourceLocation) throws -> Program.Result {
     let result = try Running(["60", Program.path] + arguments, program: "/usr/bin/timeout").wait()
@@ -107,8 +118,16 @@ import Testing
     }
     walk(schema, [])
     // The test below creates the keys.
-    let lacking = fields.filter { !(trap + trapWithApp).contains("\($0):") && $0 != "public_key" }
+    let lacking = fields.filter { !(trap + trapWithApp + trapWithSwiftModel).contains("\($0):") && $0 != "public_key" }
     #expect(fields.count > 15 && lacking.isEmpty, "\(lacking.sorted())")
+  }
+
+  @Test func theNameOfASwiftModelIsNoPath() throws {
+    let topology = try directory.write(trapWithSwiftModel, to: "post/topology.yaml")
+    #expect(try run("check", topology).status == 0)
+    for command in ["simulate", "launch"] {
+      #expect(try run(command, topology).errors.contains("byzsgd does not contain the model"))
+    }
   }
 
   @Test func aReceivedTopology() throws {

@@ -100,6 +100,8 @@ import Testing
     "model.statistics": "has to be what the program says",
     "model.columns": "needs a program",
     "model.classes": "needs a program",
+    "model.swift": "needs a compiled model",
+    "model.version": "has to be what the compiled model says",
     "training.balance": "needs data",
     "training.public_examples": "needs data",
     "training.examples_per_round": "needs an app",
