@@ -19,6 +19,8 @@ build_project() {
     return
   fi
   "$root/scripts/build" "$@"
+  # The first build has only now made the link .build/release.
+  build=$(realpath "$build")
   export BYZSGD_BUILD=$build
 }
 
