@@ -225,6 +225,22 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
     #expect(count == 1 && ContinuousClock.now - start < .seconds(10))
   }
 
+  /// A process that never reads stands for one on a starved host.
+  @Test func aProcessIsReplacedOnlyAfterTheWholeTimeout() throws {
+    let network = try TestNetwork(.ipc)
+    let timeout = Duration.seconds(3)
+    let start = ContinuousClock.now
+    let links = try RemoteLinks(
+      network.codec(.server(0)), timeout: timeout,
+      start: { try ScriptedProcess(on: $0, saying: [ChannelMessage(kind: .ready)]) }, setUp: { _ in [0] })
+    let server = TestNode(.server(0), links, in: network)
+    for count in 1...2 {
+      try server.send(.vector(.model, step: 0, vector(1, count: 1 << 22)), to: .worker(0))
+      try #require(try run(server) { server.restarts == count })
+      #expect(ContinuousClock.now - start >= timeout * count)
+    }
+  }
+
   /// A large vector may take longer than the limit for silence.
   @Test func partsOfRecordsCountAsActivity() throws {
     var ends: [Int32] = [0, 0]

@@ -21,6 +21,7 @@ package final class RemoteLinks: Links {
   private var codec: Codec
   private let start: (Int32) throws -> any LinkProcess
   private let setUp: (_ isRestart: Bool) throws -> [UInt8]
+  private let timeout: Duration
   private var connection: (channel: Channel, process: any LinkProcess)?
   private var startedAt = ContinuousClock.now
   /// Channel messages that arrived during a wait for another kind.
@@ -36,30 +37,32 @@ package final class RemoteLinks: Links {
   /// How many channel messages `poll` handles before the node handles its timers.
   private static let recordsPerTurn = 64
   private static let restartInterval = Duration.milliseconds(200)
-  /// After so long without reading, a process counts as dead. Large vectors add `Codec.handlingTime` to both limits.
-  private static let timeout = Duration.seconds(2)
-  /// A process reports every second, but later on a busy host.
-  private static let maxSilence = Duration.seconds(30)
+  /// How long the node waits for a new report before it uses the previous one.
+  private static let reportTimeout = Duration.seconds(2)
 
   /// Starts the process, and waits until it has opened the links.
   ///
   /// - Parameters:
   ///   - codec: the run's message format, for this node.
+  ///   - timeout: a process counts as dead if it does not start, read or report for so long. On a starved host each
+  ///     can take many seconds, and a new process would be no faster. Large vectors add `Codec.handlingTime`.
   ///   - start: starts a process that runs `LinkHost.run` on the given connected socket. It must not close the socket
   ///     here.
   ///   - setUp: makes the bytes for `open` in `LinkHost.run`. Its argument is whether the process replaces another one.
   /// - Throws: the error of `start`, or why the links could not be opened.
   package init(
-    _ codec: Codec, start: @escaping (Int32) throws -> any LinkProcess,
+    _ codec: Codec, timeout: Duration = .seconds(30), start: @escaping (Int32) throws -> any LinkProcess,
     setUp: @escaping (_ isRestart: Bool) throws -> [UInt8]
   ) throws {
     self.codec = codec
+    self.timeout = timeout + codec.handlingTime
     self.start = start
     self.setUp = setUp
     waker = try Waker()
     try connect(isRestart: false)
-    guard let first = receive([.ready, .failed], for: .seconds(30)) else {
-      throw LinkFailure(description: "the process for the links did not open them within 30 s")
+    guard let first = receive([.ready, .failed], for: self.timeout) else {
+      let seconds = self.timeout.components.seconds
+      throw LinkFailure(description: "the process for the links did not open them within \(seconds) s")
     }
     if first.kind == .failed { throw LinkFailure(description: first.text) }
   }
@@ -92,9 +95,8 @@ extension RemoteLinks {
     for _ in 0..<Self.recordsPerTurn {
       guard let channelMessage = nextRecord() else {
         // All channel messages that arrived while the node was busy have been read, so the process is really silent.
-        let limit = Self.maxSilence + codec.handlingTime
-        if let channel = connection?.channel, ContinuousClock.now - channel.lastReceivedAt > limit {
-          disconnect("their process was silent for \(limit.components.seconds) s")
+        if let channel = connection?.channel, ContinuousClock.now - channel.lastReceivedAt > timeout {
+          disconnect("their process was silent for \(timeout.components.seconds) s")
         }
         break
       }
@@ -104,7 +106,7 @@ extension RemoteLinks {
 
   package func report(silentFor time: Duration) throws -> LinkReport {
     write(try ChannelMessage(.reportRequest, encoding: time / .seconds(1)))
-    if let reply = receive([.reportReply], for: Self.timeout) {
+    if let reply = receive([.reportReply], for: Self.reportTimeout) {
       latestReport = reply.decoded(LinkReport.self) ?? latestReport
     }
     return LinkReport(
@@ -154,7 +156,6 @@ extension RemoteLinks {
 
   private func deliver(_ channelMessage: ChannelMessage, over channel: Channel) throws(Channel.End) -> Bool {
     // The timeout applies to each part of a channel message, since a large vector takes longer.
-    let timeout = Self.timeout + codec.handlingTime
     func hasRoom() -> Bool { waitUntil(ContinuousClock.now + timeout, for: POLLOUT, of: channel.descriptor) }
     while try !channel.write(channelMessage) { guard hasRoom() else { return false } }
     while try !channel.flush() { guard hasRoom() else { return false } }
