@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzNumerics
 import ByzProtocol
 
@@ -10,7 +11,10 @@ package struct IdenticalUpdates {
 
   /// - Parameter workers: the senders of the sample's inputs, ascending.
   package mutating func add(_ sample: AggregationSample, from workers: [NodeID]) {
-    for (norm, group) in Dictionary(grouping: zip(workers, sample.inputs), by: { $0.1.norm }) where norm > 0 {
+    guard sample.inputs.count == workers.count else { return }
+    let inputNorms = norms(over: sample.inputs) { $0.map(\.norm) }
+    for (norm, indices) in Dictionary(grouping: workers.indices, by: { inputNorms[$0] }) where norm > 0 {
+      let group = indices.map { (workers[$0], sample.inputs[$0]) }
       for (worker, vector) in group {
         samples[worker, default: 0] += 1
         if group.contains(where: { $0 != worker && $1 == vector }) { matches[worker, default: 0] += 1 }

@@ -46,14 +46,18 @@ package struct WorkerDeviations {
   /// - Parameter workers: the senders of the sample's inputs, ascending.
   package mutating func add(_ sample: AggregationSample, from workers: [NodeID]) {
     guard sample.tolerated > 0, sample.inputs.count == workers.count else { return }
-    let median = coordinatewiseMedian(of: sample.inputs)
-    let medianNorm = median.norm
-    let distances = sample.inputs.map { $0.distance(to: median) }
+    let all = norms(over: sample.inputs) { chunks in
+      let median = coordinatewiseMedian(of: chunks)
+      return [median.norm] + chunks.map { $0.distance(to: median) } + chunks.map(\.norm)
+    }
+    let medianNorm = all[0]
+    let distances = Array(all[1...workers.count])
+    let inputNorms = Array(all.suffix(workers.count))
     // The median distance may be that of f attackers, or of f honest workers whom these push out.
     let usualRank = max(0, min(distances.count / 2, distances.count - 2 * sample.tolerated - 1))
     let usualDistance = distances.sorted()[usualRank]
     for (index, worker) in workers.enumerated() {
-      let norm = sample.inputs[index].norm
+      let norm = inputNorms[index]
       let distance = distances[index]
       // By the law of cosines. Its rounding errors can be large for an attacker's vector.
       let projection = (norm * norm + medianNorm * medianNorm - distance * distance) / (2 * norm)

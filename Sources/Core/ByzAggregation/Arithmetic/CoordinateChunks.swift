@@ -2,6 +2,18 @@ import ByzNumerics
 import Dispatch
 import Glibc
 
+/// Computes several Euclidean norms or distances in one pass over `vectors`, which are equally long.
+///
+/// - Parameter measure: gets the same chunk of each vector, decoded and in the CPU cache, and returns its norms.
+/// - Returns: the norms for the whole vectors.
+package func norms(over vectors: [Vector], _ measure: ([Vector]) -> [Double]) -> [Double] {
+  let count = commonLength(of: vectors)
+  let byChunk = stride(from: 0, to: max(count, 1), by: CoordinateChunks.length).map { start in
+    measure(vectors.map { $0.part(start..<min(count, start + CoordinateChunks.length)).decoded })
+  }
+  return byChunk[0].indices.map { index in byChunk.reduce(0) { $0 + $1[index] * $1[index] }.squareRoot() }
+}
+
 /// Divides the coordinates of long vectors into chunks for several threads.
 enum CoordinateChunks {
   /// The number of coordinates in a chunk. These 64 KiB fit into the CPU cache, and are enough work for a thread.

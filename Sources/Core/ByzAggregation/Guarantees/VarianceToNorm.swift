@@ -19,9 +19,11 @@ package struct VarianceToNorm: Sendable {
   }
 
   /// Nil if there are no vectors, or their mean is zero.
-  package var value: Double? {
+  package var value: Double? { sum.flatMap { Self.ratio(count: count, squares: squares, normOfSum: $0.norm) } }
+
+  private static func ratio(count: Int, squares: Double, normOfSum norm: Double) -> Double? {
     // For n vectors with the mean m, the variance is the mean of their squared norms minus |m|^2.
-    guard let norm = sum?.norm, norm > 0, norm.isFinite else { return nil }
+    guard norm > 0, norm.isFinite else { return nil }
     return max(0, Double(count) * squares / (norm * norm) - 1).squareRoot()
   }
 
@@ -33,10 +35,14 @@ package struct VarianceToNorm: Sendable {
   ///   - f: how many of them can be Byzantine, fewer than there are.
   ///   - aggregate: the aggregate of `inputs`.
   package static func estimate(of inputs: [Vector], tolerating f: Int, around aggregate: Vector) -> Double? {
-    let distances = inputs.map { $0.distance(to: aggregate) }
+    let distances = norms(over: [aggregate] + inputs) { chunks in chunks[1...].map { $0.distance(to: chunks[0]) } }
     let byDistance = inputs.indices.sorted { distances[$0] < distances[$1] }
-    var estimate = Self()
-    for index in byDistance.prefix(inputs.count - f) { estimate.add(inputs[index]) }
-    return estimate.value
+    let closest = byDistance.prefix(inputs.count - f).map { inputs[$0] }
+    guard !closest.isEmpty else { return nil }
+    let all = norms(over: closest) { chunks in
+      let sum = chunks[1...].reduce(chunks[0]) { $0.adding(1, times: $1) }
+      return [sum.norm] + chunks.map(\.norm)
+    }
+    return ratio(count: closest.count, squares: all[1...].reduce(0) { $0 + $1 * $1 }, normOfSum: all[0])
   }
 }
