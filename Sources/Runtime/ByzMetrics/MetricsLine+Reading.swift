@@ -11,16 +11,26 @@ extension MetricsLine {
     let nonfinite_steps, unusable_examples, resets: Int?
     let generation, at_step, repeated_steps, highest_step: Int?
     let arrived, used: [Int]?
-    let step, resumed, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, few_inputs: Int?
-    let workers, selected, adopted, servers, claimed_by: [String]?
-    let source, server, reason: String?
+    let resumed, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, few_inputs: Int?
+    let claimed_by: [String]?
+    let server, reason: String?
     let ready: Bool?
     let metrics: [String: Double]?
     let sample: ValidationSample?
-    let projection: [Float]?
-    let distances, noise: [Double]?
     let sent: [String: TrafficCounters.Sent]?
     let momentums: [String: [String: Int]]?
+  }
+
+  // swift-format-ignore: AlwaysUseLowerCamelCase
+  /// Those of the most common line, which reports a step. A decoder takes time for each absent key, too.
+  private struct StepFields: Decodable {
+    let step: Int
+    let seconds, loss: Double?
+    let few_inputs: Int?
+    let workers, selected, adopted, servers: [String]?
+    let source: String?
+    let projection: [Float]?
+    let distances, noise: [Double]?
   }
 
   private static let decoder = JSONDecoder()
@@ -51,27 +61,33 @@ extension MetricsLine {
   /// Parses a line, with or without its line feed; nil for anything else. Its numbers may be impossible, since any host
   /// may have written it.
   package init?(_ text: Data) {
-    guard let fields = try? Self.decoder.decode(Fields.self, from: text), let event = Self.event(fields) else {
+    if let fields = try? Self.decoder.decode(StepFields.self, from: text), let event = Self.event(fields) {
+      self.init(seconds: fields.seconds ?? 0, event: event)
+    } else if let fields = try? Self.decoder.decode(Fields.self, from: text), let event = Self.event(fields) {
+      self.init(seconds: fields.seconds ?? 0, event: event)
+    } else {
       return nil
     }
-    self.init(seconds: fields.seconds ?? 0, event: event)
+  }
+
+  private static func nodes(_ names: [String]?) -> [NodeID] { (names ?? []).compactMap { NodeID($0) } }
+
+  private static func event(_ fields: StepFields) -> MetricsEvent? {
+    let step = fields.step
+    if let servers = fields.adopted { return .adopted(step: step, servers: nodes(servers)) }
+    if let servers = fields.servers {
+      let source = fields.source.map { ModelSource(rawValue: $0) } ?? .median
+      let distances = fields.distances ?? []
+      return source.map {
+        .estimated(step: step, loss: fields.loss, servers: nodes(servers), source: $0, distances: distances)
+      }
+    }
+    return .updated(
+      step: step, workers: nodes(fields.workers), selected: nodes(fields.selected),
+      projection: fields.projection ?? [], noise: fields.noise ?? [], hasFewInputs: fields.few_inputs == 1)
   }
 
   private static func event(_ fields: Fields) -> MetricsEvent? {
-    func nodes(_ names: [String]?) -> [NodeID] { (names ?? []).compactMap { NodeID($0) } }
-    if let step = fields.step {
-      if let servers = fields.adopted { return .adopted(step: step, servers: nodes(servers)) }
-      if let servers = fields.servers {
-        let source = fields.source.map { ModelSource(rawValue: $0) } ?? .median
-        return source.map {
-          .estimated(
-            step: step, loss: fields.loss, servers: nodes(servers), source: $0, distances: fields.distances ?? [])
-        }
-      }
-      return .updated(
-        step: step, workers: nodes(fields.workers), selected: nodes(fields.selected),
-        projection: fields.projection ?? [], noise: fields.noise ?? [], hasFewInputs: fields.few_inputs == 1)
-    }
     if let step = fields.resumed { return .resumed(step: step) }
     if let step = fields.evaluated {
       return .evaluated(

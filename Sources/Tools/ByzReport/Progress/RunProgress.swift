@@ -47,7 +47,9 @@ package struct RunProgress {
   ///   each piece of a file.
   package mutating func show(on display: Display, isDue: Bool = false) {
     let now = MonotonicTime.now
-    if !isDue, let shown, now.milliseconds - shown.milliseconds < Display.refreshMilliseconds { return }
+    let isWaiting = latest.map { now.milliseconds - $0.time.milliseconds > Self.waitingMilliseconds.after } == true
+    let interval = isWaiting ? Self.waitingMilliseconds.refresh : Display.refreshMilliseconds
+    if !isDue, let shown, now.milliseconds - shown.milliseconds < interval { return }
     shown = now
     if isDue { nextDiagnosis = now }
     for message in update(namesWorkers: !display.isQuiet) { display.show(message) }
@@ -57,6 +59,9 @@ package struct RunProgress {
     hasShownSpeed = hasShownSpeed || isFirstSpeed
     display.show(progress: line, isMilestone: isFirstSpeed, view: view)
   }
+
+  /// After so long without a step, the nodes' files are read only as often as their heartbeats change.
+  private static let waitingMilliseconds = (after: 5_000, refresh: 1_000)
 
   /// Reads the nodes' files. Returns a message for each incident that has begun or ended, and for slow workers.
   @discardableResult mutating func update(now: MonotonicTime = .now, namesWorkers: Bool = true) -> [String] {
