@@ -29,6 +29,23 @@ extension Topology {
     return "\(site)/\(nodes[node]?.resolvedHost ?? site)"
   }
 
+  /// By worker: the server of its site that sends it every model. A site's servers share its workers equally. If one
+  /// site has all servers, none is nearer than the others.
+  ///
+  /// The terms of sites cover these, but the digest does not, since nodes may move to other hosts during a run. If
+  /// nodes disagree on them, a worker may have to request a model, as it does if a server withholds one.
+  var homeServers: [NodeID: NodeID] {
+    guard agreesOnInputs else { return [:] }
+    var homes: [NodeID: NodeID] = [:]
+    for site in sites {
+      let servers = site.nodes.filter { $0.role == .server }
+      guard (1..<quorums.servers.count).contains(servers.count) else { continue }
+      let workers = site.nodes.filter { $0.role == .worker }
+      for (index, worker) in workers.enumerated() { homes[worker] = servers[index % servers.count] }
+    }
+    return homes
+  }
+
   /// Whether there are several sites, or any node has a site, a host, or an address that other hosts can reach.
   package var namesOtherHosts: Bool {
     sites.count > 1

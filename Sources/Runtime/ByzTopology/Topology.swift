@@ -301,10 +301,12 @@ extension Topology {
   /// The parameters of the protocol's state machines.
   package var protocolConfiguration: ProtocolConfiguration {
     let work = GradientPlan(training, on: model)
-    return ProtocolConfiguration(
+    var configuration = ProtocolConfiguration(
       quorums: quorums, training: work.machineTraining, settings: settings, rule: rule,
       dimension: model.dimension, statistics: model.statistics, tensors: model.trainedTensors, seed: seed,
       loop: model.loop, work: work.full)
+    configuration.homeServers = homeServers
+    return configuration
   }
 
   private var leavingWarnings: [String] {

@@ -24,6 +24,7 @@ extension Swarm {
     topology.settings.memoryCheckEvery = own.pick([1, 2, 3])
     own.drawPrecision(of: &topology, from: precisions)
     guard topology.agreesOnInputs else { return topology }
+    draw.placeWorkersAtServers(in: &topology)
     let hostile = topology.schedule
     let kind = own.integer(0...9)
     if kind < 8 { own.makeTimely(&topology, hasFailures: kind >= 6) }
@@ -43,6 +44,20 @@ extension Draw {
     return Quorums(
       servers: servers, workers: (workers, byzantineWorkers),
       workerQuorum: happens(0.8) ? nil : 2 * byzantineWorkers + 1)
+  }
+
+  /// In half of the scenarios, each server is a site, and most workers are at one of these.
+  fileprivate func placeWorkersAtServers(in topology: inout Topology) {
+    var draw = stream(.homes)
+    guard draw.happens(0.5) else { return }
+    let servers = topology.quorums.serverIDs
+    for server in servers {
+      // A topology file that lists its servers needs their addresses.
+      topology.nodes[server] = NodePlacement(address: "ipc:///tmp/\(server)", site: "site-\(server.index)")
+    }
+    for worker in topology.quorums.workerIDs where draw.happens(0.8) {
+      topology.nodes[worker]?.site = "site-\(draw.pick(servers).index)"
+    }
   }
 
   mutating func drawPrecision(of topology: inout Topology, from precisions: [Precision]) {

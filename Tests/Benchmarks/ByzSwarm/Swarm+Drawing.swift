@@ -116,7 +116,7 @@ extension Draw {
   /// A part of a scenario that has its own generator, so that the rest of a seed's scenario does not depend on it.
   enum Stream: UInt64 {
     case slowness = 2
-    case outages, equivocations, leaves, sites, reboots, stories, endings, agreement, length, servers
+    case outages, equivocations, leaves, sites, reboots, stories, endings, agreement, length, servers, homes
   }
 
   /// Starts the draws of `stream`.

@@ -30,11 +30,11 @@ import Testing
     #expect("\(error as Any)".contains("sends only float32"))
   }
 
-  /// Each host sends three momentums of 318 kB, and its model to three workers in every other step.
+  /// Each host sends three momentums of 318 kB, and its model to one worker of another host.
   @Test func theNodesOfAHostShareItsLink() throws {
     let text = try TopologyTemplate(hosts: ["a", "b", "c", "d"], workers: 4).yaml(file: "t.yaml")
     let report = TopologyReport(try TopologyDraft(yaml: text, file: "t.yaml").topology, file: "t.yaml").text
-    #expect(report.contains(/a, b, c, d +1.44 MB +1.44 MB +1.15 s/), "\(report)")
+    #expect(report.contains(/a, b, c, d +1.28 MB +1.28 MB +0.51 s/), "\(report)")
   }
 
   @Test func whichHostsMayFail() throws {

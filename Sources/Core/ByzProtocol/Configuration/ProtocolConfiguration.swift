@@ -56,6 +56,8 @@ package struct ProtocolConfiguration: Sendable {
   package var loop: TrainingLoop
   /// The batch size and number of local steps of a worker whose work is not reduced.
   package let work: WorkSize
+  /// By worker: a server of its own site, which sends it every model.
+  package var homeServers: [NodeID: NodeID] = [:]
   package var hooks = Hooks()
   package var resources = Resources()
   /// Whether this server sends all models whole, as Byzantine ones may.

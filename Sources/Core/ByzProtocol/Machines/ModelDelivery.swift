@@ -2,6 +2,9 @@
 ///
 /// A worker needs a model only once if honest servers have the same one. So servers take turns in sending it, and the
 /// others send its hash or nothing. A worker that lacks a model requests it.
+///
+/// A server at the worker's own site always has a turn. With its model and the others' hashes, the worker can begin
+/// before any model has crossed a slow link.
 package enum ModelDelivery: Equatable {
   case model, hash, nothing
   /// The hash, and the increments that lead to the model from that of the step `base`, which the worker has.
@@ -19,8 +22,14 @@ extension ProtocolConfiguration {
     case .agreed:
       guard agreesOnInputs else { return .model }
       // It is the turn of f_ps + 1 servers, so that any n_ps - f_ps replies include one of them.
+      let count = quorums.servers.count
       let senders = quorums.servers.byzantine + 1
-      let hasTurn = (sender + senders * receiver + step) % quorums.servers.count < senders
+      var hasTurn = (sender + senders * receiver + step) % count < senders
+      if let home = homeServers[worker].flatMap(quorums.position) {
+        // The others take turns by their distance from it, so that equal sites send equally much in each step.
+        let distance = (sender + count - home) % count
+        hasTurn = distance == 0 || (distance + step) % (count - 1) < senders - 1
+      }
       return hasTurn || sendsWholeModels ? .model : .hash
     case .synchronous:
       if pullOrder(of: worker.index, at: step).first == server { return .model }

@@ -298,13 +298,13 @@ package struct TopologyReport {
   private func quantizing(_ traffic: TrafficEstimate) -> [String] {
     guard topology.protocolKind == .agreed, topology.training.precision == .float32 else { return [] }
     let seconds = [traffic, TrafficEstimate(topology.with { $0.training.precision = .int8 })].map { traffic in
-      nodesByHost.map(traffic.link).map { 8 * ($0.sent + $0.received) / 100e6 }.max() ?? 0
+      nodesByHost.map { traffic.seconds(of: $0, megabitsPerSecond: 100) }.max() ?? 0
     }
     let saved = seconds[0] - seconds[1]
     return saved > 1 ? ["  training.precision: int8 would save \(short(saved)) s in each step at 100 Mbit/s"] : []
   }
 
-  /// A table of the hosts' links. Both directions add up to the time, since models go out before momentums come in.
+  /// A table of the hosts' links.
   private func links(_ traffic: TrafficEstimate) -> [String] {
     let speeds = [20, 100, 1000]
     let rows = nodesByHost.grouped { $0.map(\.role) }.map { alike in
@@ -313,7 +313,7 @@ package struct TopologyReport {
       return [
         names.count < alike.count ? "of a \(alike[0][0].role)" : shortList(names), byteSize(sent), byteSize(received),
       ]
-        + speeds.map { "\(short(8 * (sent + received) / Double($0) / 1e6)) s" }
+        + speeds.map { "\(short(traffic.seconds(of: alike[0], megabitsPerSecond: $0))) s" }
     }
     return ["a step on each host's link:"]
       + TextTable([["host", "sends", "receives"] + speeds.map { "at \($0) Mbit/s" }] + rows).lines

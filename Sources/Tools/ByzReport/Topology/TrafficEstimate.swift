@@ -16,12 +16,16 @@ struct TrafficEstimate {
   /// What a run adds to its steps, since all servers send the first and the last model whole.
   private(set) var endBytes = 0.0
   private let quorums: Quorums
+  private let homeServers: [NodeID: NodeID]
+  /// How much more than the average server a worker's home server sends it. The others together send as much less.
+  private var homeBytes = 0.0
 
   private static let header = Double(WireFormat.headerLength)
 
   init(_ topology: Topology) {
     quorums = topology.quorums
     let configuration = topology.protocolConfiguration
+    homeServers = configuration.homeServers
     let servers = Double(quorums.servers.count)
     let gathers = 1 / Double(topology.training.gatherEvery)
     func add(_ name: String, _ sender: Role, _ receiver: Role, _ bytes: Double) {
@@ -37,6 +41,7 @@ struct TrafficEstimate {
     // An increment is as large as a momentum.
     let usual = models * momentum + hashes * hash
     add("models to workers", .server, .worker, usual)
+    homeBytes = momentum + (configuration.isQuantized ? hash : 0) - usual
     endBytes = (2 * model - usual) * servers * Double(quorums.workers.count)
     add("momentums to servers", .worker, .server, momentum)
     add("gathers", .server, .server, gathers * (topology.agreesOnInputs ? hash : model))
@@ -78,12 +83,28 @@ struct TrafficEstimate {
     }
   }
 
+  /// The time for which a step keeps the link of a host with these `nodes` busy.
+  ///
+  /// Both directions add up, since models go out before momentums come in. But they overlap if each worker begins with
+  /// a model from its own site.
+  func seconds(of nodes: [NodeID], megabitsPerSecond speed: Int) -> Double {
+    let (sent, received) = link(of: nodes)
+    let bytes = homeServers.count == quorums.workers.count ? max(sent, received) : sent + received
+    return 8 * bytes / Double(speed) / 1e6
+  }
+
   /// What passes the link of a host with these `nodes`.
   func link(of nodes: [NodeID]) -> (sent: Double, received: Double) {
     func inside(_ role: Role) -> Double { Double(nodes.count { $0.role == role }) }
     func outside(_ role: Role) -> Double { Double(quorums.group(of: role).count) - inside(role) }
-    let sent = flows.reduce(0) { $0 + $1.bytes * inside($1.sender) * outside($1.receiver) }
-    let received = flows.reduce(0) { $0 + $1.bytes * outside($1.sender) * inside($1.receiver) }
+    var sent = flows.reduce(0) { $0 + $1.bytes * inside($1.sender) * outside($1.receiver) }
+    var received = flows.reduce(0) { $0 + $1.bytes * outside($1.sender) * inside($1.receiver) }
+    for (worker, home) in homeServers {
+      for server in quorums.serverIDs where nodes.contains(server) != nodes.contains(worker) {
+        let bytes = server == home ? homeBytes : -homeBytes / Double(quorums.servers.count - 1)
+        if nodes.contains(server) { sent += bytes } else { received += bytes }
+      }
+    }
     return (sent, received)
   }
 }
