@@ -65,7 +65,7 @@ let system = Target.Dependency.product(name: "SystemPackage", package: "swift-sy
 // Each of these lists contains the previous one.
 let rules: [Target.Dependency] = ["ByzText", "CKernels", "ByzNumerics", "ByzAggregation"]
 let machines = rules + ["ByzSchema", "ByzProtocol"]
-let training = machines + ["ByzSystem", "CProcess", "ByzModels", "ByzPythonBridge", "ByzAdversary"]
+let training = machines + ["ByzSystem", "CProcess", "ByzVectorStore", "ByzModels", "ByzPythonBridge", "ByzAdversary"]
 let runs = training + ["ByzCrypto", "ByzTransport", "ByzTopology", "ByzMetrics", "ByzRunStore", logging]
 let runtime = runs + ["ByzNode", "ByzSimulation"]
 let tools = runtime + ["ByzReport", "ByzLaunch", "ByzSweep"]
@@ -76,6 +76,7 @@ let linking = "\(Context.packageDirectory)/Sources/Tools/ByzCAPI/Linking"
 let modules: [Target] = [
   systemLibrary("CCrypto", apt: "libssl-dev"),
   systemLibrary("CDNNL", apt: "libdnnl-dev"),
+  systemLibrary("CIPSecMB", apt: "libipsec-mb-dev"),
   systemLibrary("CSodium", apt: "libsodium-dev"),
   systemLibrary("CZeroMQ", apt: "libzmq3-dev"),
   systemLibrary("CZlib", apt: "zlib1g-dev"),
@@ -88,16 +89,19 @@ let modules: [Target] = [
   module("Sources/Core/ByzNumerics", .hot, uses: ["CKernels"], linker: [.linkedLibrary("m")]),
   module("Sources/Core/ByzAggregation", .hot, uses: ["ByzNumerics", "ByzText", "CKernels"]),
   module("Sources/Core/ByzSchema", .cold, uses: rules),
-  module("Sources/Core/ByzProtocol", .hot, uses: rules + ["ByzSchema", "CCrypto"]),
+  module("Sources/Core/ByzProtocol", .hot, uses: rules + ["ByzSchema", "CCrypto", "CIPSecMB"]),
   module("Sources/Core/ByzAdversary", .hot, uses: machines),
 
+  module("Sources/Training/ByzVectorStore", .hot, uses: ["ByzNumerics", "CProcess"]),
   module("Sources/Training/ByzModels", .hot, uses: machines + ["ByzSystem", "CDNNL", "CZlib"]),
   module(
-    "Sources/Training/ByzPythonBridge", .cold, uses: machines + ["ByzModels", "ByzSystem", "CProcess"],
-    resources: [.copy("../../Python")]),
+    "Sources/Training/ByzPythonBridge", .cold,
+    uses: machines + ["ByzModels", "ByzSystem", "ByzVectorStore", "CProcess"], resources: [.copy("../../Python")]),
 
-  module("Sources/Runtime/ByzCrypto", .cold, uses: machines + ["ByzSystem", "CSodium"]),
-  module("Sources/Runtime/ByzTransport", .hot, uses: machines + ["ByzCrypto", "ByzSystem", "CProcess", "CZeroMQ"]),
+  module("Sources/Runtime/ByzCrypto", .hot, uses: machines + ["ByzSystem", "CSodium"]),
+  module(
+    "Sources/Runtime/ByzTransport", .hot,
+    uses: machines + ["ByzCrypto", "ByzSystem", "ByzVectorStore", "CProcess", "CZeroMQ"]),
   module("Sources/Runtime/ByzTopology", .cold, uses: training + ["ByzCrypto", "CSodium", "Yams"]),
   module("Sources/Runtime/ByzMetrics", .hot, uses: machines + ["ByzModels", "ByzSystem", logging]),
   module(
@@ -141,6 +145,7 @@ let quickTests: [Target] = [
   tests("Core/ByzAggregationTests", .hot, uses: rules),
   tests("Core/ByzProtocolTests", uses: machines, exclude: ["Transcripts"]),
   tests("Core/ByzAdversaryTests", uses: machines + ["ByzAdversary"]),
+  tests("Training/ByzVectorStoreTests", uses: ["ByzVectorStore"]),
   tests("Training/ByzModelsTests", uses: training + ["CZlib"]),
   tests("Training/ByzPythonBridgeTests", uses: training),
   tests("Runtime/ByzCryptoTests", uses: machines + ["ByzCrypto", "CZeroMQ"]),

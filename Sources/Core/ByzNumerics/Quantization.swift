@@ -42,15 +42,13 @@ extension Vector {
     guard let format else { return decoded }
     if format == quantization { return self }
     let length = count - format.exactCount
-    let byteCount = format.byteCount(elements: count)
-    let file = VectorStore.current?.makeFile(byteCount: byteCount)
-    let memory = file?.bytes.baseAddress ?? MemoryPool.allocate(byteCount)
+    let (memory, owner) = Self.allocate(format.byteCount(elements: count))
     decoded.withUnsafeBufferPointer { elements in
       byz_quantize(byz_best_instructions(), format.bits, format.step, elements.baseAddress, length, memory)
       UnsafeMutableRawBufferPointer(start: memory + format.blockBytes(elements: count), count: 4 * format.exactCount)
         .copyMemory(from: UnsafeRawBufferPointer(UnsafeBufferPointer(rebasing: elements[length...])))
     }
-    return Vector(at: memory, count: count, quantization: format, owner: file)
+    return Vector(at: memory, count: count, quantization: format, owner: owner)
   }
 
   /// This vector, or if it is quantized, a copy as floats.

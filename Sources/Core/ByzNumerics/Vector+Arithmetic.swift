@@ -4,13 +4,14 @@ extension Vector {
   /// Whether no element is a NaN or an infinity. It takes O(d) time at first, and is then cached.
   public var isFinite: Bool {
     let known = finiteness.load(ordering: .relaxed)
-    return known == 0 ? scan { _ in } : known == 1
+    return known == 0 ? scan(by: .max) { _ in } : known == 1
   }
 
-  /// Passes `storedBytes` to `body` in pieces of 64 KiB, and returns `isFinite`. The check is cheap here, since `body`
-  /// has just loaded the piece into the CPU cache.
-  @discardableResult package func scan(_ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    let length = 1 << 16
+  /// Passes `storedBytes` to `body` in pieces, and returns `isFinite`. The check is cheap here, since `body` has just
+  /// loaded the piece into the CPU cache.
+  ///
+  /// - Parameter length: the size of a piece in bytes. It must not divide an element.
+  @discardableResult package func scan(by length: Int, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
     var isFinite = quantization.map(isFinite(as:)) ?? true
     for start in stride(from: 0, to: storedBytes.count, by: length) {
       let piece = UnsafeRawBufferPointer(rebasing: storedBytes[start...].prefix(length))

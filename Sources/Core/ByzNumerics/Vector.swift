@@ -1,8 +1,8 @@
 // ByzNumerics has the vectors that hold models and updates, and the seeded random numbers of a run.
 //
 // `Vector` is a flat array of 32-bit floats, or of 8-bit or 4-bit integers in the format `Quantization`.
-// `ParameterShape` describes a tensor in it. Its memory comes from `MemoryPool`, unless it is shared with other
-// processes or may go to disk: see `SlotFile`, `VectorStore` and `VectorFile`. `SeededGenerator` makes random numbers.
+// `ParameterShape` describes a tensor in it. Its memory is on the heap, from `MemoryPool`, unless the process has
+// a `VectorAllocator` that provides it. `SeededGenerator` makes random numbers.
 //
 // Invariants:
 // - A vector never changes once it is shared. So threads read it without locks, and it can cache its norm and hash.
@@ -29,7 +29,7 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   /// Nil if the elements are stored as floats.
   package let quantization: Quantization?
   /// The object that keeps borrowed memory alive; nil if the vector owns its memory.
-  private let owner: AnyObject?
+  package let owner: AnyObject?
   /// The decoded copy of a quantized vector; nil until `withUnsafeBufferPointer(_:)` needs it.
   private let decodedCache = Mutex<Vector?>(nil)
   /// 1 if all elements are finite, 2 if not, 0 if not computed yet.
@@ -49,15 +49,13 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   /// Clearing the memory would take as long as a copy. Under `scripts/test` it contains NaNs, which reveal
   /// elements that were not written.
   package init(uninitialized count: Int, writing body: (UnsafeMutableBufferPointer<Float>) throws -> Void) rethrows {
-    let file = VectorStore.current?.makeFile(byteCount: 4 * count)
-    let lease = file != nil ? nil : SlotFile.shared.withLock { $0?.count == count ? $0?.allocate() : nil }
-    let memory = file?.bytes.baseAddress ?? lease?.base ?? MemoryPool.allocate(4 * count)
+    let (memory, owner) = Self.allocate(4 * count)
     let buffer = UnsafeMutableBufferPointer(start: memory.bindMemory(to: Float.self, capacity: count), count: count)
     if fillsWithNaNs { buffer.initialize(repeating: .nan) }
     self.count = count
     base = UnsafeRawPointer(memory)
     quantization = nil
-    owner = file as AnyObject? ?? lease
+    self.owner = owner
     try body(buffer)
   }
 
@@ -88,16 +86,10 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
     self.init(uninitialized: count) { $0.initialize(repeating: element) }
   }
 
-  /// The vector's slot in a `SlotFile`; nil if it has none.
-  var lease: SlotFile.Lease? { owner as? SlotFile.Lease }
-
   /// The elements as they are stored and sent. Valid as long as the vector lives.
   package var storedBytes: UnsafeRawBufferPointer {
     UnsafeRawBufferPointer(start: base, count: quantization?.byteCount(elements: count) ?? 4 * count)
   }
-
-  /// The file that holds this vector; nil if it is not in a `VectorFile`, or is only a part of one.
-  package var file: VectorFile? { (owner as? VectorFile).flatMap { $0.bytes.count == storedBytes.count ? $0 : nil } }
 
   deinit {
     if owner == nil { MemoryPool.deallocate(UnsafeMutableRawPointer(mutating: base), storedBytes.count) }

@@ -55,6 +55,26 @@ package struct SecretKey: Sendable {
   }
 }
 
+/// The password of an unencrypted link is a session key of libsodium's key exchange. Only the two ends can compute it,
+/// and it differs if they swap their roles.
+extension SecretKey {
+  /// The password with which this node logs in at `server`; nil if that is not a valid key.
+  package func password(forServer server: LinkKey) -> [UInt8]? {
+    var password = [UInt8](repeating: 0, count: Int(crypto_kx_SESSIONKEYBYTES))
+    var unused = password
+    let status = crypto_kx_client_session_keys(&unused, &password, publicKey.linkKey.bytes, linkSecret, server.bytes)
+    return status == 0 ? password : nil
+  }
+
+  /// Whether `password` is the one with which `client` logs in at this node.
+  package func accepts(_ password: [UInt8], of client: LinkKey) -> Bool {
+    var expected = [UInt8](repeating: 0, count: Int(crypto_kx_SESSIONKEYBYTES))
+    var unused = expected
+    let status = crypto_kx_server_session_keys(&expected, &unused, publicKey.linkKey.bytes, linkSecret, client.bytes)
+    return status == 0 && password.count == expected.count && sodium_memcmp(password, expected, expected.count) == 0
+  }
+}
+
 /// Hides the key when a value that contains it is printed.
 extension SecretKey: CustomStringConvertible, CustomReflectable {
   package var description: String { "a secret key" }

@@ -7,6 +7,7 @@ import ByzSystem
 import ByzText
 import ByzTopology
 import ByzTransport
+import ByzVectorStore
 import Logging
 
 /// What the machine asks for.

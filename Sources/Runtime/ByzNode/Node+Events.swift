@@ -7,6 +7,7 @@ import ByzSystem
 import ByzText
 import ByzTopology
 import ByzTransport
+import ByzVectorStore
 import Logging
 
 /// What arrives from the links, the timers and the other threads.

@@ -1,10 +1,10 @@
 import ByzCrypto
-import ByzNumerics
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
 import ByzTopology
 import ByzTransport
+import ByzVectorStore
 import Foundation
 
 extension Topology {
@@ -81,7 +81,7 @@ extension Node {
   ///
   /// - Parameters:
   ///   - secretKey: the node's secret key; nil where links are not protected.
-  ///   - store: that of the process with the sockets; nil if vectors are ordinary memory.
+  ///   - store: that of the process with the sockets; nil if vectors are on the heap.
   ///   - directory: has the terms of a site's node, and the log for the errors of the process with the sockets.
   static func openLinks(
     of node: NodeID, in topology: Topology, _ secretKey: SecretKey?, store: VectorStore.Settings?,
@@ -166,7 +166,7 @@ package func hostLinks() {
   let hasEndedNormally = LinkHost.run(on: STDIN_FILENO) { bytes in
     let setUp = try JSONDecoder().decode(LinkSetUp.self, from: Data(bytes))
     let topology = try Topology(yaml: setUp.topology, file: "the topology of \(setUp.node)")
-    VectorStore.current = setUp.store.map(VectorPlacement.makeStore)
+    VectorStore.current = setUp.store.map(VectorPlacement(topology).makeStore)
     return try Transport(
       of: setUp.node, in: topology, setUp.secretKey.flatMap { SecretKey($0) }, terms: setUp.terms,
       host: HostedLinks(isRestart: setUp.isAgain))

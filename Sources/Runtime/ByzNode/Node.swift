@@ -17,6 +17,7 @@ import ByzSystem
 import ByzText
 import ByzTopology
 import ByzTransport
+import ByzVectorStore
 import Foundation
 import Logging
 
@@ -104,7 +105,7 @@ package final class Node {
     self.directory = directory
     try Self.checkSocketPaths(of: id, in: topology)
     let stores = VectorPlacement(topology).storeSettings(of: id, in: directory).map { topology.divide($0, of: id) }
-    if let stores { VectorStore.current = VectorPlacement.makeStore(stores.own) }
+    if let stores { VectorStore.current = VectorPlacement(topology).makeStore(stores.own) }
     links = try Self.openLinks(of: id, in: topology, secretKey, store: stores?.links, directory: directory)
     let mailbox = Mailbox(waking: links.waker)
     self.mailbox = mailbox

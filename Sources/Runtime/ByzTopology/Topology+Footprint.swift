@@ -17,8 +17,6 @@ package struct Footprint: Equatable, Sendable {
   package var computed = 0.0
   /// The vectors that are kept for several steps (`Vector.spilled`).
   package var retained = 0.0
-  /// Without a `VectorStore`, the further copies through which vectors reach peers, links and Python.
-  package var copies = 0.0
   /// The received and computed vectors, and the retained ones, that are written in a step on average.
   package var transientPerStep = 0.0, retainedPerStep = 0.0
 
@@ -34,7 +32,7 @@ package struct Footprint: Equatable, Sendable {
 
   fileprivate static var parts: [WritableKeyPath<Footprint, Double>] {
     [
-      \.processes, \.tensors, \.optimizer, \.received, \.computed, \.retained, \.copies, \.transientPerStep,
+      \.processes, \.tensors, \.optimizer, \.received, \.computed, \.retained, \.transientPerStep,
       \.retainedPerStep, \.checkpoint, \.checkpoints, \.checkpointWrites,
     ]
   }
@@ -63,9 +61,6 @@ extension Topology {
     var counts = role == .server ? serverVectors : workerVectors
     countProgram(of: role, in: &counts)
     countCheckpoints(of: role, in: &counts)
-    // The process for links has its own copy of what arrives and leaves. Nodes of one host keep what they have sent in
-    // shared memory.
-    counts.copies += counts.retained + (isReachable ? counts.received : 0)
     var footprint = Footprint()
     for part in Footprint.parts { footprint[keyPath: part] = Double(vectorBytes) * counts[keyPath: part] }
     let runsPython = model.python != nil || (role == .server && CustomFunction(aggregation.rule) != nil)
@@ -135,8 +130,6 @@ extension Topology {
     counts.optimizer = role == .worker && model.hasOwnOptimizer ? 2 : 0
     // A program keeps its initial model.
     counts.retained += 1
-    // Spare slots in the memory that it shares with its node.
-    counts.copies += 4
   }
 
   private func countCheckpoints(of role: Role, in counts: inout Footprint) {

@@ -21,18 +21,19 @@ struct BusSockets {
       break
     case .publishing(let address):
       let socket = try ZeroMQSocket(ZMQ_PUB, in: context, under: limits)
-      try keys?.protect(listening: socket, as: .bus)
+      try keys?.protect(socket, listeningAt: Endpoint(address: address), as: .bus)
       try socket.set(ZMQ_LINGER, to: Int32(0))
       try Self.bind(socket, to: address)
       publisher = socket
     case .subscribing(let addresses, let proxy):
       subscriptions = try addresses.sorted { $0.key < $1.key }.map { server, address in
         let socket = try ZeroMQSocket(ZMQ_SUB, in: context, under: limits)
-        try keys?.protect(dialing: server, socket)
+        let endpoint = Endpoint(address: address, proxy: proxy)
+        try keys?.protect(socket, dialing: server, at: endpoint)
         // Pieces wait at the publisher, which has their vectors anyway.
         if usesPieces { try socket.set(ZMQ_RCVHWM, to: Int32(Pieces.window)) }
         try socket.subscribeToAll()
-        return try Dialer(socket, named: "bus-\(server)", to: Endpoint(address: address, proxy: proxy), in: context)
+        return try Dialer(socket, named: "bus-\(server)", to: endpoint, in: context)
       }
       try check(at: .now)
     }

@@ -7,7 +7,7 @@ import ByzProtocol
 ///
 ///     byzsgd RUN: momentum 12 in generation 0 of worker-5 is HASH
 ///
-/// RUN is the digest of the topology, and HASH the vector's SHA-256 hash, both in hexadecimal.
+/// RUN is the digest of the topology, and HASH the vector's hash, both in hexadecimal.
 package struct KeySigner: Signer {
   private let keys: LinkKeys
   private let run: [UInt8]

@@ -11,7 +11,7 @@ extension Transport {
 
   /// - Parameter other: another descriptor to wait for. The caller checks it afterwards.
   func poll(atMost milliseconds: Int?, or other: pollfd?, _ handle: LinkHandler) throws {
-    try waitForSockets(atMost: min(milliseconds ?? .max, Connections.checkMilliseconds), or: other)
+    try waitForSockets(atMost: min(milliseconds ?? .max, checkMilliseconds), or: other)
     let now = ContinuousClock.now
     for link in dialed where link.dialer.monitor.socket.isReady {
       let hasReconnected = try link.updateStatus(at: now)
@@ -28,7 +28,7 @@ extension Transport {
       try serveBus(dialer.socket, .bus(index), handle)
     }
     // Updated just before `check`, which could otherwise shut down a reused descriptor.
-    if let listener { try updateConnections(of: listener, at: now) }
+    if let listener, listener.connections.isCheckDue(at: now) { try updateConnections(of: listener, at: now) }
     let cut = dialed.flatMap { $0.connections.check(at: now) } + (listener?.connections.check(at: now) ?? [])
     for (peer, address, violation) in cut { counters.countRejectedConnection(peer, at: address, violation.rawValue) }
     for link in dialed { try link.check(at: now) }
@@ -76,7 +76,7 @@ extension Transport {
     try link.flush()
     for _ in 0..<Connections.messagesPerTurn {
       guard let frames = try link.socket.receive(atMost: 3) else { return }
-      let connection = Connection(socket: link.socket, owner: link.peer, isShared: link.isShared)
+      let connection = Connection(socket: link.socket, owner: link.peer)
       let sender = try deliver(frames, over: connection, handle)
       _ = link.connections.received(frames, from: sender)
     }
@@ -97,10 +97,11 @@ extension Transport {
         continue
       }
       let message = Array(frames.dropFirst())
-      let connection = Connection(socket: listener.socket, route: route, owner: owner, isShared: listener.isShared)
+      let connection = Connection(socket: listener.socket, route: route, owner: owner)
       let sender = try deliver(message, over: connection, handle) ?? owner
       // The connection may have opened after the last update.
-      try updateConnections(of: listener, at: now)
+      let isKnown = message.first.map { listener.connections.knows(route, on: $0.descriptor) } == true
+      if !isKnown { try updateConnections(of: listener, at: now) }
       if listener.connections.received(message, from: sender, over: route), let sender {
         authenticator?.noteFirstMessage(from: sender)
       }
@@ -108,5 +109,4 @@ extension Transport {
       if let peer = accepted.peer(over: route) { try flush(toAccepted: peer) }
     }
   }
-
 }

@@ -9,7 +9,7 @@ extension Transport {
       defer { withExtendedLifetime(frames) {} }
       var bytes = frames.map(\.bytes)
       var memory = frames.last as AnyObject?
-      if case .piece(let piece) = VectorDelivery(of: bytes, codec, isShared: false) {
+      if codec.usesPieces, let piece = Piece(bytes) {
         guard case .complete(let vector) = assemble(piece, in: inlet) else { continue }
         bytes = [piece.header, vector.bytes]
         memory = vector.keeper
@@ -28,7 +28,6 @@ extension Transport {
     /// The routing ID, if the peer dialed this node.
     var route: [UInt8]?
     let owner: NodeID?
-    let isShared: Bool
   }
 
   /// Decodes a message and passes it to `handle`, or counts and drops it.
@@ -45,12 +44,15 @@ extension Transport {
     var bytes = frames.map(\.bytes)
     var memory = last as AnyObject
     defer { withExtendedLifetime(frames) {} }
-    switch try vector(in: &bytes, over: connection, handle) {
-    case .inFrames: break
-    case .copied(let vector):
-      bytes[1] = vector.bytes
-      memory = vector.keeper
-    case .absent(let sender): return sender
+    if codec.usesPieces, let piece = Piece(bytes) {
+      bytes[0] = piece.header
+      // Otherwise the codec tells what is wrong with the header.
+      if let author = codec.claimedAuthor(ofVectorIn: piece.header.withoutSignature) {
+        guard let sender = try deliver(nil, claimed: peer ?? author, over: connection, handle) else { return nil }
+        guard let vector = try receive(piece, from: sender, over: connection) else { return sender }
+        bytes[1] = vector.bytes
+        memory = vector.keeper
+      }
     }
     var signature: [UInt8] = []
     if codec.areVectorsSigned, bytes[0].count == WireFormat.headerLength + Signature.length {
@@ -117,7 +119,6 @@ extension Transport {
     }
     var isValid = true
     if let message {
-      if !signature.isEmpty { reuseHash(for: message) }
       let envelope = Envelope(
         message, signature: signature, sentBy: peer, number: header.number, generation: header.generation)
       switch session.receive(envelope, from: peer) {
@@ -130,14 +131,6 @@ extension Transport {
     if isValid { lastReceived[peer] = .now }
     if hasReconnected { try handle(.status(.reconnected(peer))) }
     return isValid ? peer : nil
-  }
-
-  /// Honest servers mostly send equal models, and a comparison is fifty times as fast as a hash. A large model is not
-  /// kept for that.
-  private func reuseHash(for message: Message) {
-    guard case .vector(let kind, _, let model) = message, kind != .momentum, !codec.usesPieces else { return }
-    if let known = lastModels.first(where: { $0 == model }) { return model.remember(known.hash) }
-    lastModels = lastModels.suffix(codec.configuration.quorums.servers.byzantine) + [model]
   }
 
   private func reject(
@@ -160,7 +153,7 @@ extension Transport {
   }
 }
 
-// MARK: - Vectors that are not in their message
+// MARK: - Pieces
 
 extension Transport {
   /// Where pieces arrive. Two servers can have a link in each direction.
@@ -169,71 +162,27 @@ extension Transport {
     case bus(Int)
   }
 
-  private enum Payload {
-    /// The message is complete, or invalid.
-    case inFrames
-    case copied(SharedBytes)
-    /// There is nothing to deliver. The sender is nil unless it is known, and has sent something valid.
-    case absent(from: NodeID?)
-  }
-
-  /// Finds the vector of a message that has only a piece of it, or a reference. Removes a piece's position from
-  /// `frames`.
-  private func vector(
-    in frames: inout [UnsafeRawBufferPointer], over connection: Connection, _ handle: LinkHandler
-  ) throws -> Payload {
-    switch VectorDelivery(of: frames, codec, isShared: connection.isShared) {
-    case .whole:
-      return .inFrames
-    case .piece(let piece):
-      frames[0] = piece.header
-      return try receive(piece, over: connection, handle)
-    case .slot(let reference, let sender):
-      return payload(after: hostVectors.copy(reference, of: sender), from: connection.owner)
-    case .descriptor(let reference):
-      return payload(after: hostVectors.copy(reference), from: connection.owner)
-    }
-  }
-
-  private func payload(after outcome: SharedVectorReader.Outcome, from peer: NodeID?) -> Payload {
-    switch outcome {
-    case .read(let vector):
-      return .copied(vector)
-    case .overwritten:
-      countDropped(from: peer, "overwritten")
-      return .absent(from: peer)
-    case .missing:
-      countDropped(from: peer, "missing")
-      return .absent(from: nil)
-    }
-  }
-
-  private func assemble(_ piece: VectorDelivery.Piece, in inlet: Inlet) -> Assembly.Outcome {
+  private func assemble(_ piece: Piece, in inlet: Inlet) -> Assembly.Outcome {
     let totals = codec.vectorByteCounts
     return assemblies[inlet, default: Assembly(of: totals)].add(
       piece.bytes, at: piece.position, of: Array(piece.header))
   }
 
-  private func receive(_ piece: VectorDelivery.Piece, over connection: Connection, _ handle: LinkHandler) throws
-    -> Payload
-  {
-    guard let author = codec.claimedAuthor(ofVectorIn: piece.header.withoutSignature) else { return .inFrames }
-    guard let peer = try deliver(nil, claimed: connection.owner ?? author, over: connection, handle) else {
-      return .absent(from: nil)
-    }
+  /// Returns the vector if `piece` completes it.
+  private func receive(_ piece: Piece, from peer: NodeID, over connection: Connection) throws -> SharedBytes? {
     let sequence = piece.position.sequence
     let credit =
       try sequence.isMultiple(of: Pieces.creditInterval)
       ? OutgoingMessage(header: codec.credit(upTo: sequence)) : nil
     try updateQueue(to: peer, over: connection) { $0.credit = credit ?? $0.credit }
     switch assemble(piece, in: .link(peer, isDialed: connection.route == nil)) {
-    case .complete(let vector): return .copied(vector)
+    case .complete(let vector): return vector
     case .incomplete: break
     case .misplaced:
       countDropped(from: peer, "piece")
       if piece.isLast { session.lose(number: codec.number(in: piece.header), from: peer) }
     }
-    return .absent(from: peer)
+    return nil
   }
 
   /// Changes the queue of `connection` for a piece or a credit that has arrived, and sends what can leave then.
@@ -247,4 +196,9 @@ extension Transport {
       try link.flush()
     }
   }
+}
+
+extension UnsafeRawBufferPointer {
+  /// The header with which the first frame of a message begins.
+  fileprivate var withoutSignature: Self { Self(rebasing: prefix(WireFormat.headerLength)) }
 }

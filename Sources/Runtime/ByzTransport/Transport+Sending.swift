@@ -6,7 +6,6 @@ extension Transport {
     guard generation != codec.generation else { return }
     codec.generation = generation
     session.enter(generation: generation)
-    hostVectors.releaseAll()
   }
 
   package func send(_ message: Message, _ signed: SignedStatement? = nil, to receivers: [NodeID]) throws {
@@ -19,13 +18,12 @@ extension Transport {
       return true
     }
     let slot = message.slot(retaining: codec.retainedSteps)
-    var encodings: [Encoding: OutgoingMessage] = [:]
+    // Only the number can differ between the receivers of a message.
+    var encodings: [UInt32: OutgoingMessage] = [:]
     for (peer, envelope) in session.send(message, signed, to: connected) {
       counters.countSent(message)
-      let isShared = links[peer]?.isShared ?? (listener?.isShared == true)
-      let encoding = Encoding(number: envelope.number, isShared: isShared)
-      let outgoing = try encodings[encoding] ?? encode(envelope, as: encoding, in: slot)
-      encodings[encoding] = outgoing
+      let outgoing = try encodings[envelope.number] ?? encode(envelope)
+      encodings[envelope.number] = outgoing
       if let link = links[peer] {
         try link.send(outgoing, in: slot, atMost: message.traits.maxInSlot)
       } else {
@@ -59,22 +57,11 @@ extension Transport {
     }
   }
 
-  /// What can differ between the receivers of one message.
-  private struct Encoding: Hashable {
-    let number: UInt32
-    let isShared: Bool
-  }
-
-  private func encode(_ envelope: Envelope, as encoding: Encoding, in slot: Message.Slot) throws -> OutgoingMessage {
+  private func encode(_ envelope: Envelope) throws -> OutgoingMessage {
     var codec = codec
     codec.generation = envelope.generation
-    let message = envelope.message
     let signature = envelope.signed?.signature ?? []
-    if encoding.isShared, let reference = hostVectors.reference(toVectorOf: message, in: slot) {
-      return try OutgoingMessage(
-        header: codec.header(of: message, number: encoding.number) + signature, payload: SharedBytes(reference))
-    }
-    return try OutgoingMessage(message, codec, number: encoding.number, signature: signature)
+    return try OutgoingMessage(envelope.message, codec, number: envelope.number, signature: signature)
   }
 
   func flush(toAccepted peer: NodeID) throws {

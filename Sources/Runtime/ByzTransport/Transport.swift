@@ -1,7 +1,7 @@
 // ByzTransport carries the protocol's messages between real nodes, over ZeroMQ. A node uses it through `Links`.
 // `Transport` implements that with sockets in this process. `RemoteLinks` keeps the sockets in another process, so that
 // the node survives if libzmq aborts. `Codec` turns messages into the bytes of `WireFormat`, and back. Large vectors
-// travel in `Pieces`, and `HostVectors` passes vectors between the nodes of one host by reference.
+// travel in `Pieces`.
 //
 // Any peer may be hostile. The sender that a message names is checked against its link, and invalid messages are
 // counted and dropped. The memory for each peer is bounded, whatever it sends. Lost links are reopened, but messages
@@ -27,7 +27,6 @@ package final class Transport: Links {
   package internal(set) var counters = TrafficCounters()
 
   var codec: Codec
-  var hostVectors: HostVectors
   var assemblies: [Inlet: Assembly] = [:]
   let listener: Listener?
   let dialed: [DialedLink]
@@ -37,6 +36,8 @@ package final class Transport: Links {
   let sockets: [ZeroMQSocket]
   /// Those of `sockets`, then the waker's.
   let descriptors: [pollfd]
+  /// The shortest time between two checks of any socket's connections.
+  let checkMilliseconds: Int
   /// The nodes that may connect to this one.
   let admitted: Set<NodeID>
   var accepted: AcceptedLinks
@@ -53,8 +54,6 @@ package final class Transport: Links {
   let isTest: Bool
   var reportedRejections: Set<String> = []
   var lastReceived: [NodeID: ContinuousClock.Instant] = [:]
-  /// The last different signed models that have arrived, whose hashes are known.
-  var lastModels: [Vector] = []
 
   static let maxReportedRejections = 32
 
@@ -81,11 +80,6 @@ package final class Transport: Links {
     let limits = SocketLimits(
       maxFrameBytes: codec.maxFrameBytes, queuedMessages: codec.maxBurst + window, isProtected: keys != nil,
       hasUnboundedReceiveQueue: host != nil, firstVectors: max(2, window))
-    let shared = SharedDirectory(besideSocketsAt: endpoints.values, dimension: codec.dimension)
-    hostVectors = HostVectors(in: shared, codec)
-    func isShared(_ endpoint: Endpoint) -> Bool {
-      shared != nil && shared == SharedDirectory(besideSocketAt: endpoint.address, dimension: codec.dimension)
-    }
     let isOnTCP = endpoints[codec.node]?.isTCP == true
     nextHeartbeat = isOnTCP ? .now + DialedLink.heartbeat : nil
     let mutual = endpoints.filter { isOnTCP && $0.value.isTCP && $0.key != codec.node }
@@ -93,17 +87,19 @@ package final class Transport: Links {
     self.admitted = admitted
     authenticator = try keys.map { try Authenticator(admitting: admitted, with: $0, in: context) }
     listener = try endpoints[codec.node].map {
-      try Listener(on: $0, isShared: isShared($0), in: context, keys: keys, limits: limits, peerCount: admitted.count)
+      try Listener(on: $0, in: context, keys: keys, limits: limits, peerCount: admitted.count)
     }
     dialed = try endpoints.filter { $0.key < codec.node || mutual[$0.key] != nil }.sorted { $0.key < $1.key }
       .map { peer, endpoint in
         let hello = try isTest ? nil : OutgoingMessage(header: codec.hello)
         let link = try DialedLink(
-          to: peer, at: endpoint, isShared: isShared(endpoint), hello: hello, in: context, keys: keys, limits: limits,
+          to: peer, at: endpoint, hello: hello, in: context, keys: keys, limits: limits,
           isRestart: host?.isRestart == true, handlingTime: codec.handlingTime)
         if peer < codec.node || codec.hasTerms { try link.open() }
         return link
       }
+    let intervals = dialed.map(\.connections.interval) + [listener?.connections.interval].compactMap(\.self)
+    checkMilliseconds = Int(intervals.reduce(Connections.localCheckInterval, min) / .milliseconds(1))
     let signer = codec.areVectorsSigned ? keys.map { KeySigner($0, run: codec.topologyDigest) } : nil
     session = Session(of: codec.node, in: codec.configuration, signingBy: signer, isHonest: isHonest)
     accepted = AcceptedLinks(knowing: host?.isRestart == true ? Array(admitted) : [])

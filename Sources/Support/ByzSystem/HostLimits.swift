@@ -99,9 +99,6 @@ private func text(of path: String) -> String {
   String(decoding: (try? readNamedFile(path, atMost: 1 << 16)) ?? Data(), as: UTF8.self)
 }
 
-/// Opens an empty file in memory, which has no name and cannot be shortened; -1 on failure.
-package func openMemoryFile() -> Int32 { byz_open_memory() }
-
 /// The file system of a directory.
 package struct FileSystem: Sendable {
   /// What this user can still write.

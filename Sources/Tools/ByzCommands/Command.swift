@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzCrypto
+import ByzProtocol
 import ByzPythonBridge
 import ByzRunStore
 import ByzSystem
@@ -49,6 +50,7 @@ extension ParsableCommand {
     // Read before any child process starts.
     _ = ResultFile.path
     do {
+      try checkHashLibrary()
       var command = try parseAsRoot(Array(programArguments.dropFirst()))
       try command.run()
     } catch {
@@ -56,6 +58,13 @@ extension ParsableCommand {
       if isWrongUsage, ResultFile.write(.error, message(for: error)) { exit(withError: ExitCode.validationFailure) }
       exit(withError: error)
     }
+  }
+
+  private static func checkHashLibrary() throws {
+    let name = ProcessInfo.processInfo.environment[ChunkHasher.variable, default: ""]
+    if name.isEmpty || name == ChunkHasher.current.rawValue { return }
+    let known = ChunkHasher.available.map(\.rawValue).joined(separator: " or ")
+    throw ValidationError("\(ChunkHasher.variable) is '\(name.shown())'; with this build and CPU, it must be \(known)")
   }
 }
 

@@ -9,6 +9,7 @@
 import ArgumentParser
 import ByzLaunch
 import ByzModels
+import ByzProtocol
 import ByzRunStore
 import ByzSystem
 import ByzText
@@ -30,6 +31,8 @@ package struct RootCommand: ParsableCommand {
         topology format \(Topology.formatVersion)
         host protocol \(HostFrame.version)
         checkpoint format \(FileFormat.version)
+      This may differ:
+        hash library \(ChunkHasher.current.rawValue)
       """,
     groupedSubcommands: [
       CommandGroup(

@@ -14,8 +14,6 @@ package final class CustomFunctions: @unchecked Sendable {  // Safe: everything 
 
   private let lock = NSLock()
   private var process: PythonProcess?
-  /// Shared memory for the vectors of a call, followed by the result.
-  private var memory: SlotFile?
   private var firstFailure: (any Error)?
   /// Results of earlier checks, since many runs may name the same functions.
   private var problems: [Set<CustomFunction>: String?] = [:]
@@ -133,7 +131,6 @@ package final class CustomFunctions: @unchecked Sendable {  // Safe: everything 
   package func release() { lock.withLock { end() } }
 
   private func end() {
-    memory = nil
     process = nil
   }
 
@@ -154,17 +151,11 @@ package final class CustomFunctions: @unchecked Sendable {  // Safe: everything 
       ("deviations", facts.attack?.deviations ?? []),
     ]
     let vectors = first + further.flatMap(\.rows)
-    let size = (vectors.count + 1) * length
-    if (memory?.count ?? 0) < size { memory = SlotFile(process.memory.rawValue, count: size) }
-    // This is the only vector in the file, so it starts at offset 0.
-    let shared = memory?.makeVector { elements in
-      guard let start = elements.baseAddress else { return }
-      for (index, vector) in vectors.enumerated() {
-        vector.decode(0..<min(length, vector.count), to: start + index * length)
-      }
-    }
-    guard let shared else {
-      throw PythonError(program: PythonProcess.interpreter, problem: "out of memory for \(4 * size) bytes")
+    // The memory file has a row for each vector, and then one for the result.
+    let rowBytes = 4 * length
+    process.growMemory(to: (vectors.count + 1) * rowBytes)
+    for (index, vector) in vectors.enumerated() {
+      try process.write(vector.part(0..<min(length, vector.count)), at: index * rowBytes)
     }
     var request = try Request(
       function, facts, count: count, length: length,
@@ -172,6 +163,6 @@ package final class CustomFunctions: @unchecked Sendable {  // Safe: everything 
     request.object = object
     let answer: Answer = try process.ask(request)
     if answer.stateful { classes.insert(function) }
-    return shared.withUnsafeBufferPointer { Vector($0[(size - length)..<size]) }
+    return try process.readVector(count: length, in: process.memory, at: vectors.count * rowBytes)
   }
 }

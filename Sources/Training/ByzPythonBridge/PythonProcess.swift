@@ -5,7 +5,7 @@ import Foundation
 
 /// A Python process that runs a program. It ends when this object or this process ends.
 final class PythonProcess {
-  /// The memory file that both processes map.
+  /// The memory file through which vectors are copied.
   let memory: OwnedDescriptor
   private let program: String
   private let socket: OwnedDescriptor
@@ -227,7 +227,7 @@ final class PythonProcess {
     return death
   }
 
-  private func error(_ problem: String) -> PythonError { PythonError(program: program, problem: problem) }
+  func error(_ problem: String) -> PythonError { PythonError(program: program, problem: problem) }
 }
 
 struct PythonAcknowledgement: Decodable {}

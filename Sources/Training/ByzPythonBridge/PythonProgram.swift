@@ -3,6 +3,7 @@ import ByzProtocol
 import ByzSchema
 import ByzSystem
 import ByzText
+import ByzVectorStore
 import Foundation
 
 /// A user's Python program, in its own process. Documentation/internals/program-protocol.md has the protocol.
@@ -24,7 +25,6 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     let process: PythonProcess
     let seed: UInt64
     let description: PythonDescription
-    let memory: SlotFile
     /// The names that the process has got. They can be too many to send with each request.
     var names: DataNames?
     /// Whether an error has ended the process. The other nodes of a simulation then need a new one.
@@ -66,12 +66,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   var failure: PythonError? { lock.withLock { running?.process.failure } }
 
   /// Ends the process. It restarts when it is needed again.
-  func stop() {
-    lock.withLock {
-      SlotFile.shared.withLock { if $0 === running?.memory { $0 = nil } }
-      running = nil
-    }
-  }
+  func stop() { lock.withLock { running = nil } }
 
   /// Ends a sandboxed program with a lasting working directory, which appears only then. It may still be writing there.
   func publishOutput() {
@@ -163,57 +158,20 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   private func ask<Answer: Decodable>(
     _ request: PythonRequest, at parameters: Vector?, of running: Running
   ) throws -> (Answer, Vector) {
-    let memory = running.memory
-    // A proposed program can keep whatever it gets, and open a read-only file again for writing. So it gets only
-    // copies, in memory that the node uses for nothing else, and the node copies the result before it uses it.
-    let isSandboxed = running.process.isSandboxed
-    func location(of vector: Vector) -> PythonRequest.Location? {
-      vector.file == nil ? memory.offset(of: vector).map { .offset($0) } : .attached
-    }
-    func makeVector(_ write: (UnsafeMutableBufferPointer<Float>) -> Void) throws -> Vector {
-      let vector: Vector? =
-        switch VectorStore.takes(4 * memory.count) ? VectorStore.current : nil {
-        case .some where !isSandboxed: Vector(uninitialized: memory.count, writing: write)
-        case let store? where store.settings.spillsVectors: store.makeVectorOnDisk(count: memory.count, write)
-        default: memory.makeVector(write)
-        }
-      if let vector, location(of: vector) != nil { return vector }
-      let problem = VectorStore.current?.failure ?? "out of memory for another vector of \(memory.count) elements"
-      throw PythonError(program: path, problem: problem)
-    }
-    // Vectors that the program can see already need not be copied.
-    let visible = try parameters.map(\.decoded).map { parameters in
-      try !isSandboxed && location(of: parameters) != nil
-        ? parameters
-        : makeVector { target in parameters.withUnsafeBufferPointer { _ = target.update(fromContentsOf: $0) } }
-    }
-    let result = try makeVector { _ in }
+    let vectors = try RequestVectors(parameters?.decoded, count: running.description.dimension, for: running.process)
     var request = request
-    request.parameters = visible.flatMap(location)
-    request.result = location(of: result)
+    request.parameters = vectors.parameters
+    request.result = vectors.result
     if let store = VectorStore.current?.settings, store.spillsVectors {
-      request.scratch = isSandboxed ? placed.workspace?.state : store.directory
+      request.scratch = running.process.isSandboxed ? placed.workspace?.state : store.directory
     }
-    let files = [visible, result].compactMap { $0?.file?.path }
     do {
-      let answer: Answer = try withExtendedLifetime(visible) {
-        try running.process.ask(request, attaching: files, within: request.limitMilliseconds)
-      }
-      return (answer, isSandboxed ? try copy(of: result) : result)
+      let files = vectors.files.map(\.path)
+      let answer: Answer = try running.process.ask(request, attaching: files, within: request.limitMilliseconds)
+      return (answer, try withExtendedLifetime(vectors) { try vectors.readResult() })
     } catch let error as PythonError where !error.continues {
       self.running?.hasFailed = true
       throw error
-    }
-  }
-
-  /// Reads a file without its mapping, which would kill the node if the program has truncated the file.
-  private func copy(of result: Vector) throws -> Vector {
-    guard let file = result.file else { return result.withUnsafeBufferPointer { Vector($0) } }
-    defer { withExtendedLifetime(file) {} }
-    return try Vector(uninitialized: result.count) { elements in
-      guard try OwnedDescriptor(file.path).fill(UnsafeMutableRawBufferPointer(elements)) == file.bytes.count else {
-        throw PythonError(program: path, problem: "it has truncated the file of its result")
-      }
     }
   }
 
@@ -224,11 +182,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     let (process, description) = try PythonProcess.start(source, placed, seed: seed)
     startCount += 1
     ProgramEvent.started.send()
-    let memory = SlotFile(process.memory.rawValue, count: description.dimension)
-    // New vectors are allocated in this memory, so that they need not be copied. A proposed program must not see those
-    // of other nodes.
-    if !process.isSandboxed { SlotFile.shared.withLock { $0 = memory } }
-    let started = Running(process: process, seed: seed, description: description, memory: memory)
+    let started = Running(process: process, seed: seed, description: description)
     running = started
     return started
   }

@@ -8,14 +8,13 @@ import Testing
 @Suite(.slow, .serialized) struct LargeModelTests {
   private let directory = TemporaryDirectory()
 
-  /// - Parameter budget: empty for vectors in ordinary memory.
   private func run(_ arguments: [String], budget: String) throws -> Program.Result {
     let variable = "BYZSGD_VECTOR_MEMORY=\(budget)"
     return try Running([variable, Program.path] + arguments + ["--quiet"], program: "/usr/bin/env").wait()
   }
 
   /// Every quorum has all nodes, so that the result does not depend on the order of messages.
-  @Test(.needsNumPy, arguments: [false, true]) func filesGiveTheSameBitsAsMemory(betweenHosts: Bool) throws {
+  @Test(.needsNumPy, arguments: [false, true]) func theDiskGivesTheSameBitsAsMemory(betweenHosts: Bool) throws {
     try directory.write(
       """
       import byzsgd, numpy as np
@@ -36,7 +35,7 @@ import Testing
       """, to: "topology.yaml")
     if betweenHosts { try #require(try Program.run("keys", topology).status == 0) }
     // 6 MB are enough for some of the vectors, and 1 GB for all.
-    let models = try ["", "0", "6M", "1G"].map { budget in
+    let models = try ["0", "6M", "1G"].map { budget in
       let files = RunFiles(path: "\(directory.path)/run-\(budget)")
       let keys = betweenHosts ? ["--keys", "\(directory.path)/keys"] : []
       for arguments in [
@@ -46,7 +45,7 @@ import Testing
         let result = try run(arguments, budget: budget)
         try #require(result.status == 0, "\(result)")
       }
-      #expect(files.log(of: "worker-0").contains("of vectors in memory, and any others in") == !budget.isEmpty)
+      #expect(files.log(of: "worker-0").contains("of vectors in memory, and any others in"))
       try #require(try Program.run("export", files.path, "\(files.path).safetensors").status == 0)
       return try Data(contentsOf: URL(filePath: "\(files.path).safetensors"))
     }

@@ -62,6 +62,16 @@ import Testing
     }
   }
 
+  @Test func theHashLibraryCanBeChosen() throws {
+    func version(with name: String) throws -> Program.Result {
+      try Running(["BYZSGD_HASH_LIBRARY=\(name)", Program.path, "--version"], program: "/usr/bin/env").wait()
+    }
+    #expect(try version(with: "openssl").output.contains("hash library openssl"))
+    let mistyped = try version(with: "ssl")
+    #expect(mistyped.status == 64)
+    #expect(mistyped.errors.contains("BYZSGD_HASH_LIBRARY is 'ssl'"))
+  }
+
   @Test func theRetiredVerdictNamesBothSuccessors() throws {
     #expect(try Program.run("verdict").errors.contains(#/byzsgd export.*byzsgd evaluate --require/#))
   }

@@ -22,7 +22,7 @@ import Testing
   }
 
   @Test func vectorsStayInMemoryWhereTheyFit() throws {
-    #expect(try placement(100_000_000, gigabytes: 1_000).budget(of: .server, among: all) == nil)
+    #expect(try placement(100_000_000, gigabytes: 1_000).needs(of: all, among: all).disk == 0)
     #expect(try placement(10_000_000).needs(of: all, among: all).disk == 0)
     let short = try placement(100_000_000).needs(of: all, among: all)
     #expect(short.disk > 0)

@@ -6,7 +6,7 @@ import Testing
 @Suite struct AdversaryBusTests {
   /// An address for the bus of server 2.
   private func address(_ network: TestNetwork, _ medium: Medium) -> String {
-    medium == .ipc ? "ipc://\(network.directory.path)/2.bus" : network.address(of: 2)
+    medium != .tcp ? "ipc://\(network.socketPath)/2.bus" : network.address(of: 2)
   }
 
   @Test(arguments: Medium.allCases) func subscribersGetPublishedMessages(medium: Medium) throws {

@@ -2,12 +2,17 @@ import ByzAggregation
 import ByzCrypto
 import ByzNumerics
 import ByzProtocol
+import ByzSystem
 import ByzTransport
 import Foundation
 import TestSupport
 import Testing
 
-enum Medium: CaseIterable { case ipc, tcp }
+enum Medium: CaseIterable {
+  case ipc, tcp
+  /// Local sockets in the directory of a launcher.
+  case launched
+}
 
 /// A run of 3 servers and 4 workers on this host, with unused addresses.
 final class TestNetwork: Sendable {
@@ -18,17 +23,17 @@ final class TestNetwork: Sendable {
   let endpoints: [NodeID: Endpoint]
   /// Empty if links are not protected.
   let secrets: [NodeID: SecretKey]
-  /// For sockets and shared vectors.
   let directory = TemporaryDirectory()
+  /// The directory of the local sockets.
+  let socketPath: String
+  private let lock: PrivateDirectory
 
   /// - Parameters:
-  ///   - sharesVectors: whether there is a directory for vectors beside the sockets.
-  ///   - others: the servers that listen on the other medium.
   ///   - hasKeys: whether links are protected.
   ///   - isSigned: whether vectors are signed.
   ///   - relay: the port of a relay in front of the first server.
   init(
-    _ medium: Medium, dimension: Int = 8, sharesVectors: Bool = false, except others: Set<Int> = [],
+    _ medium: Medium, dimension: Int = 8,
     hasKeys: Bool = false, isSigned: Bool = false, precision: Precision = .float32, relay: UInt16? = nil
   ) throws {
     var training = TrainingParameters(
@@ -38,11 +43,16 @@ final class TestNetwork: Sendable {
       quorums: Quorums(servers: (3, 0), workers: (4, 1)), training: training,
       settings: ProtocolSettings(kind: isSigned ? .agreed : .paper), rule: CoordinatewiseMedian(),
       dimension: dimension)
-    let path = directory.path
-    if sharesVectors { Transport.shareVectors(besideSocketsIn: path) }
+    let name = PrivateSocket.directoryPrefix + UUID().uuidString.prefix(8)
+    let path = medium == .launched ? "/tmp/\(name)" : directory[name]
+    mkdir(path, 0o700)
+    socketPath = path
+    let lock = try #require(PrivateDirectory(path))
+    try #require(lock.lock(LOCK_EX))
+    self.lock = lock
     let ports = try Self.freePorts(3)
     let addresses = (0..<3).map {
-      (medium == .tcp) != others.contains($0) ? "tcp://127.0.0.1:\(ports[$0])" : "ipc://\(path)/\($0)"
+      medium == .tcp ? "tcp://127.0.0.1:\(ports[$0])" : "ipc://\(path)/\($0)"
     }
     var endpoints = Dictionary(
       uniqueKeysWithValues: configuration.quorums.serverIDs.map { ($0, Endpoint(address: addresses[$0.index])) })
@@ -51,6 +61,8 @@ final class TestNetwork: Sendable {
     let nodes = configuration.quorums.nodeIDs
     secrets = hasKeys ? Dictionary(uniqueKeysWithValues: nodes.map { ($0, SecretKey()) }) : [:]
   }
+
+  deinit { try? FileManager.default.removeItem(atPath: socketPath) }
 
   func codec(_ id: NodeID, digest: [UInt8] = TestNetwork.digest) -> Codec {
     Codec(node: id, digest: digest, configuration: configuration)

@@ -123,7 +123,7 @@ import Testing
   /// Small vectors, shared ones, and ones that fill the buffers of a connection.
   @Test(arguments: [(Medium.ipc, 8), (.tcp, 8), (.ipc, 10_000), (.tcp, 60_000)])
   func noWakeUpIsMissed(over medium: Medium, dimension: Int) throws {
-    let network = try TestNetwork(medium, dimension: dimension, sharesVectors: true)
+    let network = try TestNetwork(medium, dimension: dimension)
     let plan = Plan(seed: UInt64(dimension))
     let workers = (0..<4).map(NodeID.worker).map { id in { @Sendable in try Self.work(id, network, plan) } }
     let failures = onThreads(workers + [{ try Self.serve(network, plan) }])

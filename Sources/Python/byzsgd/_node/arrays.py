@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import ctypes
 import math
-import mmap
-import os
 from collections.abc import Iterator, Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
@@ -86,17 +83,3 @@ class Vector:
     def copy(self) -> Vector:
         """The same values in this process's own memory."""
         return Vector(bytearray(self.flat), {name: array.shape for name, array in self.tensors.items()})
-
-
-def map_memory(file: int, length: int, offset: int) -> ctypes.Array[ctypes.c_char]:
-    """Maps a part of a file.
-
-    (Python's `mmap` keeps a file descriptor for each part, and simulations have thousands of vectors.)
-    """
-    library = ctypes.CDLL(None, use_errno=True)
-    library.mmap.restype = ctypes.c_void_p
-    library.mmap.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int, ctypes.c_int, ctypes.c_long
-    mapped = library.mmap(None, length, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, file, offset)
-    if mapped == ctypes.c_void_p(-1).value:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return (ctypes.c_char * length).from_address(mapped)

@@ -17,7 +17,7 @@ from typing import Any
 from .._data.names import Names
 from .._data.shares import Worker
 from .._errors import FinalError, ProgramError, is_out_of_memory, warnings
-from .arrays import Vector, map_memory
+from .arrays import Vector
 from .channel import Channel
 from .initial import InitialModel
 from .messages import (
@@ -170,7 +170,7 @@ class Bridge:
             # Not cached: a file takes room as long as it is mapped.
             with location:
                 return Vector(mmap.mmap(location.fileno(), length), self.initial.shapes)
-        memory = bytearray(length) if location is None else map_memory(self.memory, length, location)
+        memory = bytearray(length) if location is None else mmap.mmap(self.memory, length, offset=location)
         self._vectors[location] = Vector(memory, self.initial.shapes)
         return self._vectors[location]
 

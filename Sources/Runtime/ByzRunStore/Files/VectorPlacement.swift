@@ -1,14 +1,14 @@
-import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzText
 import ByzTopology
+import ByzVectorStore
 import Foundation
 
 /// Where the nodes of this host keep their vectors, and whether the host has room for them.
 ///
-/// If the host has ample memory, vectors are ordinary memory. Otherwise each node has a `VectorStore` with a *budget*,
-/// which is its share of the memory that the programs leave. Only vectors beyond the budget are on the disk.
+/// Small vectors are on the heap. For large ones, each node has a `VectorStore` with a *budget*, which is its share of
+/// the memory that the programs leave. Only vectors beyond the budget are on the disk.
 package struct VectorPlacement {
   /// The variable with the directory for vectors beyond the budget.
   package static let directoryVariable = "BYZSGD_VECTOR_DIRECTORY"
@@ -17,8 +17,6 @@ package struct VectorPlacement {
 
   /// The share of the memory for programs and vectors. The rest is for data and activations, which are unknown.
   private static let usableShare = 0.75
-  /// Without a store, nothing reacts if memory becomes short, so that is chosen only below this share.
-  private static let ampleShare = 0.5
   /// A store uses only the disk while less than this share of the memory is available.
   private static let reserveShare = 0.125
 
@@ -43,14 +41,11 @@ package struct VectorPlacement {
   /// Whether the run's vectors are large enough for a store.
   package var areVectorsLarge: Bool { topology.vectorBytes > 2 * VectorStore.minBytes }
 
-  /// The budget of a node in bytes, if `nodes` share the host; nil if its vectors are ordinary memory.
+  /// The budget of a node in bytes, if `nodes` share the host; nil if its vectors are on the heap.
   package func budget(of role: Role, among nodes: [NodeID]) -> Double? {
     guard areVectorsLarge else { return nil }
     if let chosen = chosenMemory.flatMap(bytes(inQuantity:)) { return chosen }
     let all = topology.footprint(of: nodes)
-    // Peers that are processes of the same user on this host could take its memory anyway.
-    let hostile = topology.isReachable ? nodes.reduce(0) { $0 + topology.hostileBytes(at: $1.role) } : 0
-    if all.programs + all.vectors + all.copies + hostile <= Self.ampleShare * Double(host.memoryBytes) { return nil }
     return Self.budget(in: Double(host.memoryBytes), besides: all) * topology.footprint(of: role).vectors / all.vectors
   }
 
@@ -59,7 +54,7 @@ package struct VectorPlacement {
     max(0, usableShare * memory - footprint.programs)
   }
 
-  /// The settings of the store of `node`, whose directory exists; nil if its vectors are ordinary memory.
+  /// The settings of the store of `node`, whose directory exists; nil if its vectors are on the heap.
   package func storeSettings(of node: NodeID, in directory: RunDirectory) -> VectorStore.Settings? {
     let neighbours = topology.neighbours(of: node)
     guard let budget = budget(of: node.role, among: neighbours) else { return nil }
@@ -72,10 +67,11 @@ package struct VectorPlacement {
   }
 
   /// A store that gives up its budget while this host or container is short of memory.
-  package static func makeStore(_ settings: VectorStore.Settings) -> VectorStore {
-    let reserve = Int(reserveShare * Double(HostLimits.current.memoryBytes))
-    return VectorStore(
-      settings, memory: VectorStore.Memory(open: openMemoryFile) { MemoryGauge.current.availableBytes < reserve })
+  package func makeStore(_ settings: VectorStore.Settings) -> VectorStore {
+    // A large host is not short while it has room for the whole run once more.
+    let run = topology.footprint(of: topology.quorums.nodeIDs)
+    let reserve = Int(min(Self.reserveShare * Double(host.memoryBytes), run.programs + run.vectors))
+    return VectorStore(settings) { MemoryGauge.current.availableBytes < reserve }
   }
 }
 
@@ -105,8 +101,7 @@ extension VectorPlacement {
 
   private func needs(of role: Role, withBudget budget: Double?) -> Needs {
     let own = topology.footprint(of: role)
-    guard let budget else { return Needs(memory: own.programs + own.vectors + own.copies) }
-    guard budget < own.vectors else { return Needs(memory: own.programs + own.vectors) }
+    guard let budget, budget < own.vectors else { return Needs(memory: own.programs + own.vectors) }
     // Only whole vectors fit into the budget, and each takes about one new vector in a step.
     let vector = Double(topology.vectorBytes)
     let inMemory = min((budget / vector).rounded(.down) * vector, own.received + own.computed)

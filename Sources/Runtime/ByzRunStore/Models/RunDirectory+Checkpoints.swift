@@ -4,6 +4,7 @@ import ByzProtocol
 import ByzSystem
 import ByzText
 import ByzTopology
+import ByzVectorStore
 import Foundation
 
 /// Checkpoints that PyTorch can read. Tensors of the momentum and the last aggregate have the prefixes `momentum.` and

@@ -56,7 +56,8 @@ extension Topology {
       "security": .choice(of: Security.allCases.map(\.rawValue)).described(
         "With `curve`, the links between nodes are encrypted, and authenticated by the nodes' keys. That is the "
           + "default if the nodes have public keys. With `none`, anyone on the network can read and forge messages, "
-          + "so you must state it explicitly if other hosts can reach a server."),
+          + "so you must state it explicitly if other hosts can reach a server. The private sockets of a local "
+          + "`launch` are authenticated, but not encrypted."),
       "servers": population(.server, bound: "f_ps"),
       "workers": population(.worker, bound: "f_w"),
       "quorum": .mapping(quorums + ProtocolSettings.fields.schema(defaultValue: ProtocolSettings())).described(
@@ -183,7 +184,8 @@ extension NodePlacement {
           "The node's public key. `byzsgd keys TOPOLOGY` writes it here. All nodes must agree on it."),
         "data": .anyText.described("The node's own data directory. A server with `none` evaluates no model."),
         "site": .anyText.described(
-          "The organisation that runs the node, for `byzsgd check` and reports. Default: the host."),
+          "The organisation that runs the node. Default: the host. A worker gets each model from a server of its own "
+            + "site, if there is one. Steps can be slower if the nodes' copies of the topology differ in this."),
         "work": .number(in: .workShare).described(
           "Workers only: the share of a step's examples that it computes, so that a "
             + "[slow site](../guides/slow-sites.md#declare-less-work) keeps up. Default: 1."

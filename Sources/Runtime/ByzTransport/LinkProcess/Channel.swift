@@ -1,5 +1,5 @@
-import ByzNumerics
 import ByzSystem
+import ByzVectorStore
 import CProcess
 import Foundation
 

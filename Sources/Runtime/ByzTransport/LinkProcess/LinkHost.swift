@@ -1,6 +1,6 @@
-import ByzNumerics
 import ByzProtocol
 import ByzSystem
+import ByzVectorStore
 import Foundation
 
 /// Settings of a transport in a process that only runs links.

@@ -30,16 +30,27 @@ enum Pieces {
       [UInt64(offset), UInt64(total), sequence].reduce(into: []) { $0.append(littleEndian: $1) }
     }
   }
+}
 
-  /// Divides the first frame of a piece into the vector's header with any signature, and the position. Nil for the
-  /// first frame of another message.
-  static func split(_ frame: UnsafeRawBufferPointer) -> (header: UnsafeRawBufferPointer, position: Position)? {
-    let end = frame.count - Position.length
+/// One of the `Pieces` of a vector. It borrows the memory of its frames.
+struct Piece {
+  /// The header of the vector, with any signature.
+  let header: UnsafeRawBufferPointer
+  let position: Pieces.Position
+  let bytes: UnsafeRawBufferPointer
+
+  /// Nil for the frames of another message.
+  init?(_ frames: [UnsafeRawBufferPointer]) {
+    guard frames.count == 2 else { return nil }
+    let end = frames[0].count - Pieces.Position.length
     guard end == WireFormat.headerLength || end == WireFormat.headerLength + Signature.length else { return nil }
     let numbers = (0..<3).map {
-      UInt64(littleEndian: frame.loadUnaligned(fromByteOffset: end + 8 * $0, as: UInt64.self))
+      UInt64(littleEndian: frames[0].loadUnaligned(fromByteOffset: end + 8 * $0, as: UInt64.self))
     }
-    let position = Position(offset: Int(clamping: numbers[0]), total: Int(clamping: numbers[1]), sequence: numbers[2])
-    return (UnsafeRawBufferPointer(rebasing: frame[..<end]), position)
+    header = UnsafeRawBufferPointer(rebasing: frames[0][..<end])
+    position = .init(offset: Int(clamping: numbers[0]), total: Int(clamping: numbers[1]), sequence: numbers[2])
+    bytes = frames[1]
   }
+
+  var isLast: Bool { position.total - position.offset == bytes.count }
 }

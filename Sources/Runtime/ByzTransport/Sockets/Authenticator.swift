@@ -4,8 +4,8 @@ import CZeroMQ
 
 /// Decides which peers may connect to a node.
 ///
-/// libzmq asks it by ZAP (ZeroMQ RFC 27), after a peer has proved that it owns its key. libzmq then marks all messages
-/// of the connection with the key's owner, whatever sender they claim.
+/// libzmq asks it by ZAP (ZeroMQ RFC 27), after a peer has proved that it owns its key, or has sent a password as that
+/// proof. libzmq then marks all messages of the connection with the key's owner, whatever sender they claim.
 final class Authenticator {
   struct Rejection {
     enum Reason: String {
@@ -17,7 +17,7 @@ final class Authenticator {
     }
 
     let key: LinkKey
-    /// Nil if no node of this run has the key.
+    /// Nil if no node of this run has the key, or the password is wrong.
     let owner: NodeID?
     let address: String
     let reason: Reason
@@ -41,12 +41,13 @@ final class Authenticator {
   /// Answers libzmq's requests to admit connections. Calls `handle` for each rejected connection.
   func serve(at now: ContinuousClock.Instant, _ handle: (Rejection) throws -> Void) throws {
     while let frames = try socket.receive(atMost: 8)?.map({ Array($0.bytes) }) {
-      // The frames are version, request ID, domain, address, routing ID, mechanism, and for CURVE the key.
-      guard frames.count == 7, let key = LinkKey(bytes: frames[6]) else {
+      // The frames are version, request ID, domain, address, routing ID, mechanism, key, and for PLAIN the password.
+      guard frames.count >= 7, let key = LinkKey(bytes: frames[6]) else {
         try reply(frames.count > 1 ? frames[1] : [], to: nil, rejecting: .unknownKey)
         continue
       }
-      let owner = keys.owners[key]
+      let ownsKey = frames[5] == Array("CURVE".utf8) || frames.count == 8 && keys.secretKey.accepts(frames[7], of: key)
+      let owner = ownsKey ? keys.owners[key] : nil
       let reason = rejectionReason(of: owner, at: ZAPDomain(rawValue: String(decoding: frames[2], as: UTF8.self)), now)
       try reply(frames[1], to: owner, rejecting: reason)
       if let reason {

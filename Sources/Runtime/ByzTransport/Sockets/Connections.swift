@@ -47,7 +47,7 @@ struct Connections {
   static let maxUnknown = 256
   static let maxPerPeer = 3
   static let timeout = Duration.seconds(10)
-  /// The most messages of a connection between two checks. The fastest runs need a tenth.
+  /// The most messages of a connection in each `checkInterval`. The fastest runs need a tenth.
   static let maxMessages = 2_000
   /// How many routing IDs of a peer are remembered. `ConnectionRate` admits so many connections in 20 s.
   private static let maxRoutes = 60
@@ -68,6 +68,8 @@ struct Connections {
   /// The most undelivered bytes of all connections without a known peer.
   private let maxHeldBytesOfUnknown: UInt64
   private let isProtected: Bool
+  /// The time between two checks.
+  let interval: Duration
   private var limiter = HandshakeLimiter()
   /// The routing IDs of each peer's last connections, open or not.
   private var routes: [NodeID: [[UInt8]]] = [:]
@@ -78,7 +80,9 @@ struct Connections {
   /// - Parameters:
   ///   - limits: the limits of the socket.
   ///   - peerCount: how many peers may connect.
-  init(under limits: SocketLimits, from peerCount: Int) {
+  ///   - address: that of the socket; nil stands for TCP.
+  init(under limits: SocketLimits, from peerCount: Int, at address: String? = nil) {
+    interval = address?.hasPrefix("ipc:///") == true ? Self.localCheckInterval : Self.checkInterval
     unknownLimit = max(Self.maxUnknown, 2 * peerCount)
     let message = UInt64(limits.maxFrameBytes) + 1024
     maxUnfinishedBytes = message + 65_536
@@ -103,6 +107,9 @@ struct Connections {
   mutating func forgetAll() { connections = [:] }
 
   func isConnected(to peer: NodeID) -> Bool { connections.values.contains { $0.peer == peer } }
+
+  /// Whether an earlier message over `route` has come from this open connection.
+  func knows(_ route: [UInt8], on descriptor: Int32) -> Bool { connections[descriptor]?.route == route }
 
   /// When a connection was last opened or received bytes; nil if none is open, or the kernel does not count bytes.
   var lastActivityAt: ContinuousClock.Instant? {
@@ -152,7 +159,7 @@ struct Connections {
   ///
   /// Between two calls, the caller must read `messagesPerTurn` messages of the socket, if so many wait.
   mutating func check(at now: ContinuousClock.Instant) -> [(peer: NodeID?, address: String?, violation: Violation)] {
-    guard checked.map({ now - $0 >= Self.checkInterval }) ?? true else { return [] }
+    guard isCheckDue(at: now) else { return [] }
     checked = now
     for descriptor in Array(connections.keys) { measure(descriptor, at: now) }
     var violations = violationsOfSingles(at: now)
@@ -171,8 +178,13 @@ struct Connections {
     }
   }
 
-  static let checkInterval = Duration.milliseconds(checkMilliseconds)
-  static let checkMilliseconds = 50
+  func isCheckDue(at now: ContinuousClock.Instant) -> Bool { checked.map { now - $0 >= interval } ?? true }
+
+  /// An unfinished message wakes no thread of ours, and grows by this much of the link's bandwidth between two checks.
+  /// So they cannot be rarer while a run waits.
+  static let checkInterval = Duration.milliseconds(50)
+  /// Strangers cannot reach a socket in the file system, and the kernel does not count its bytes.
+  static let localCheckInterval = Duration.seconds(1)
   static let messagesPerTurn = 16
 }
 
@@ -185,8 +197,9 @@ extension Connections {
   private func violationsOfSingles(at now: ContinuousClock.Instant) -> [Int32: Violation] {
     // libzmq delivers the messages of all connections in turn. So by then, a complete one would have been read.
     let maxStuckChecks = 3 + 2 * connections.values.count { !isInHandshake($0) } / Self.messagesPerTurn
+    let maxMessages = Self.maxMessages * Int(interval / Self.checkInterval)
     return connections.compactMapValues { connection in
-      if connection.messages > Self.maxMessages { return .flood }
+      if connection.messages > maxMessages { return .flood }
       if connection.heldBytes > maxHeldBytes || connection.stuckChecks > maxStuckChecks { return .endlessMessage }
       if isInHandshake(connection), connection.receivedBytes > Self.maxHandshakeBytes { return .endlessMessage }
       return connection.peer == nil && now - connection.lastActivityAt > Self.timeout ? .silent : nil

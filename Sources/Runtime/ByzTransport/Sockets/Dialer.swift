@@ -109,7 +109,7 @@ final class Dialer {
   }
 
   private func nextAddress() -> String? {
-    guard let addresses else { return relay?.address ?? endpoint.address }
+    guard let addresses else { return socket.privatePeer?.address ?? relay?.address ?? endpoint.address }
     return addresses.next()?.url
   }
 

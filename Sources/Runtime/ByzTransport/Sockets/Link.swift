@@ -14,7 +14,6 @@ final class DialedLink {
 
   let peer: NodeID
   let socket: ZeroMQSocket
-  let isShared: Bool
   let address: String
   /// Nil while the link works.
   private(set) var problem: LinkState? = .absent
@@ -45,18 +44,17 @@ final class DialedLink {
   ///   - isRestart: whether an earlier process of this node had this link.
   ///   - handlingTime: how long the server's links may be busy with a vector.
   init(
-    to peer: NodeID, at endpoint: Endpoint, isShared: Bool, hello: OutgoingMessage?, in context: ZeroMQContext,
+    to peer: NodeID, at endpoint: Endpoint, hello: OutgoingMessage?, in context: ZeroMQContext,
     keys: LinkKeys?, limits: SocketLimits, isRestart: Bool, handlingTime: Duration = .zero
   ) throws {
     self.peer = peer
     wasConnected = isRestart
     maxSilence = Self.maxSilence + handlingTime
     self.hello = hello
-    self.isShared = isShared
     address = endpoint.address
-    connections = Connections(under: limits, from: 1)
+    connections = Connections(under: limits, from: 1, at: address)
     socket = try ZeroMQSocket(ZMQ_DEALER, in: context, under: limits)
-    try keys?.protect(dialing: peer, socket)
+    try keys?.protect(socket, dialing: peer, at: endpoint)
     dialer = try Dialer(socket, named: "\(peer)", to: endpoint, in: context, events: ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
     isHolding = dialer.mayChangeAddress
   }

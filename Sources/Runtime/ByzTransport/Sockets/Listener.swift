@@ -4,7 +4,6 @@ import Glibc
 /// The socket that peers connect to.
 final class Listener {
   let socket: ZeroMQSocket
-  let isShared: Bool
   var connections: Connections
   private let address: String
   let monitor: SocketMonitor
@@ -13,19 +12,15 @@ final class Listener {
 
   private static let events = ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED
 
-  init(
-    on endpoint: Endpoint, isShared: Bool, in context: ZeroMQContext, keys: LinkKeys?, limits: SocketLimits,
-    peerCount: Int
-  ) throws {
-    self.isShared = isShared
+  init(on endpoint: Endpoint, in context: ZeroMQContext, keys: LinkKeys?, limits: SocketLimits, peerCount: Int) throws {
     address = endpoint.bind ?? endpoint.address
-    connections = Connections(under: limits, from: peerCount)
+    connections = Connections(under: limits, from: peerCount, at: address)
     // libzmq aborts the process if a peer claims the routing ID that it assigns next. It counts IDs from an unseeded
     // `rand`, whose later values show in the times of reconnections. So the IDs have their own seed.
     srand(.random(in: .min ... .max))
     socket = try ZeroMQSocket(ZMQ_ROUTER, in: context, under: limits)
     srand(.random(in: .min ... .max))
-    try keys?.protect(listening: socket, as: .links)
+    try keys?.protect(socket, listeningAt: endpoint, as: .links)
     // Otherwise libzmq silently drops what it cannot send.
     try socket.set(ZMQ_ROUTER_MANDATORY, to: Int32(1))
     monitor = try SocketMonitor(of: socket, named: "listener", in: context, events: Self.events)

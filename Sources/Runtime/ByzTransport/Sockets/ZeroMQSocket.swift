@@ -44,6 +44,8 @@ final class ZeroMQSocket {
   /// Whether the last wait of `Transport` found that the socket has to be served.
   var isReady = false
   private let context: ZeroMQContext
+  /// Set if this socket sends a password. It must then connect to no other address.
+  var privatePeer: PrivateSocket?
 
   init(_ type: Int32, in context: ZeroMQContext, under limits: SocketLimits? = nil) throws {
     guard let raw = zmq_socket(context.raw, type) else { throw LinkFailure(cannot: "create a ZeroMQ socket") }

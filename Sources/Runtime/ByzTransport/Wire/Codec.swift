@@ -231,24 +231,17 @@ extension Codec {
     return .claims(byPeer, isTest: fields.elements == 1, claimed: sender)
   }
 
-  /// The claimed sender of a vector; nil if `frame` is not the header of a vector of this topology, or names no node of
-  /// the run.
-  package func claimedSender(ofVectorIn frame: UnsafeRawBufferPointer) -> NodeID? {
-    guard let fields = try? HeaderFields(frame), fields.digest == digest,
-      VectorKind.allCases.contains(where: { $0.wireKind == fields.kind })
-    else { return nil }
-    return sender(of: fields)
-  }
-
-  /// As `claimedSender(ofVectorIn:)`, but also the author of a forwarded vector, and the sender of an input or
-  /// increment.
-  func claimedAuthor(ofVectorIn frame: UnsafeRawBufferPointer) -> NodeID? {
+  /// The node that the header of a vector names; nil if `frame` is not such a header of this topology, or names no node
+  /// of the run.
+  package func claimedAuthor(ofVectorIn frame: UnsafeRawBufferPointer) -> NodeID? {
     guard let fields = try? HeaderFields(frame), fields.digest == digest else { return nil }
-    let isOthers = [
-      .forwardedModel, .forwardedCheckpoint, .forwardedGatherModel, .momentumInput, .gatherInput, .increment,
-    ]
-    .contains(fields.kind)
-    return isOthers ? sender(of: fields) : claimedSender(ofVectorIn: frame)
+    switch fields.kind {
+    case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint, .forwardedGatherModel,
+      .momentumInput, .gatherInput, .increment:
+      return sender(of: fields)
+    default:
+      return nil
+    }
   }
 
   private func sender(of fields: HeaderFields) -> NodeID? {

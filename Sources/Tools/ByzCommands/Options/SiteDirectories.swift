@@ -2,6 +2,7 @@ import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
+import ByzTransport
 import Foundation
 
 /// Keeps what a proposed program reads apart from a site's keys, runs and other files. The proposer has written the
@@ -52,7 +53,8 @@ struct SiteDirectories {
   /// - Throws: if the program must not read one of `paths`, even with a grant.
   func check(_ paths: [String]) throws {
     for path in paths.map(realPath) {
-      let contained = secrets.map(realPath).first { $0.isWithin(path) }
+      // A launcher may make its directory of sockets later.
+      let contained = (secrets + PrivateSocket.parents).map(realPath).first { $0.isWithin(path) }
       // An exported model may lie in its run directory.
       let containing = closed.map(realPath).first { path.isWithin($0) && path.fileExtension != "safetensors" }
       if let secret = try contained ?? containing ?? Self.firstSecret(in: path) {

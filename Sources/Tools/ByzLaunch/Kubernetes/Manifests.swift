@@ -232,7 +232,8 @@ extension Manifests {
   /// The bytes of vectors that a node without a budget may hold in memory, with all that hostile peers can send.
   private func unbudgetedVectors(of role: Role) -> Double {
     let needs = topology.footprint(of: role)
-    return needs.vectors + needs.copies + topology.hostileBytes(at: role)
+    // The process for links has its own copy of what arrives and leaves.
+    return needs.vectors + needs.received + needs.retained + topology.hostileBytes(at: role)
   }
 
   /// With fewer bytes of memory, `node` cannot run, or hostile peers can have it killed.

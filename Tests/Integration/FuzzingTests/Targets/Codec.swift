@@ -28,12 +28,12 @@ extension FuzzTarget {
       case 2: [memory.bytes]
       default: [header, payload, payload]
       }
-    let claimed = codec.claimedSender(ofVectorIn: frames[0])
+    let claimed = codec.claimedAuthor(ofVectorIn: frames[0])
     let frame: Frame
     do { frame = try codec.decode(frames, owner: memory) } catch { return }
     switch frame {
     case .message(let message, let sender):
-      let isVector = if case .vector = message { true } else { false }
+      let isVector = message.vector != nil
       try demand(
         claimed == (isVector ? sender : nil),
         "\(message) is of \(sender), but the claimed sender of a vector is \(claimed.map { "\($0)" } ?? "missing")")

@@ -18,7 +18,7 @@ extension FuzzTarget {
       rest = rest.dropFirst(4 + piece.count)
       var frame = [UInt8](repeating: fields[0], count: WireFormat.headerLength)
       for number in fields[1...2] + [0] { frame += [number] + repeatElement(number < 128 ? 0 : 255, count: 7) }
-      guard let position = frame.withUnsafeBytes({ Pieces.split($0)?.position }) else {
+      guard let position = frame.withUnsafeBytes({ Piece([$0, $0])?.position }) else {
         throw Finding(description: "a piece has no position")
       }
       let outcome = piece.withUnsafeBytes { assembly.add($0, at: position, of: [fields[0]]) }

@@ -99,7 +99,7 @@ struct HostFrameReader<Header: Decodable> {
         throw Failure(
           description:
             "it uses version \(version) of the host protocol, and this command version \(HostFrame.version): install "
-            + "a byzsgd whose --version prints the same on all hosts")
+            + "a byzsgd whose --version prints the same formats on all hosts")
       }
       start = end
       awaitsGreeting = false

@@ -1,3 +1,10 @@
+// ByzVectorStore keeps a node's large vectors in files, so that the process with its links and its Python program get
+// descriptors instead of copies. `VectorStore` is the node's `VectorAllocator`, and each vector is a `VectorFile`.
+//
+// The files in memory never exceed the store's budget. A file is reused only after all processes have released it.
+
+import ByzNumerics
+import CProcess
 import Glibc
 import Synchronization
 
@@ -5,7 +12,7 @@ import Synchronization
 ///
 /// Whatever peers send, vectors thus take no more memory than the budget. The kernel caches those on the disk as far as
 /// there is room, but it also writes nearly all of them to the device.
-package final class VectorStore: Sendable {
+package final class VectorStore: VectorAllocator {
   package struct Settings: Codable, Equatable, Sendable {
     /// The directory for the vectors that exceed the memory budget.
     package var directory: String
@@ -19,59 +26,43 @@ package final class VectorStore: Sendable {
     package init(directory: String) { self.directory = directory }
   }
 
-  /// What the store needs from its host.
-  package struct Memory: Sendable {
-    /// Opens an empty file in memory; -1 on failure.
-    let open: @Sendable () -> Int32
-    /// Whether the host has so little memory left that vectors should go to the disk.
-    let isShort: @Sendable () -> Bool
-
-    package init(open: @escaping @Sendable () -> Int32, isShort: @escaping @Sendable () -> Bool) {
-      self.open = open
-      self.isShort = isShort
-    }
-  }
-
-  /// The store of this process; nil if its vectors are in ordinary memory.
+  /// The store of this process; nil if its vectors are on the heap.
   package static var current: VectorStore? {
-    get { isSet.load(ordering: .relaxed) ? shared.withLock { $0 } : nil }
-    set {
-      shared.withLock { $0 = newValue }
-      isSet.store(newValue != nil, ordering: .relaxed)
-    }
+    get { Vector.allocator.withLock { $0 as? VectorStore } }
+    set { Vector.allocator.withLock { $0 = newValue } }
   }
 
-  private static let shared = Mutex<VectorStore?>(nil)
-  /// Whether `shared` has a store. It lets a process without one skip the lock.
-  private static let isSet = Atomic(false)
-
-  /// Smaller vectors are always in ordinary memory.
+  /// Smaller vectors are always on the heap.
   package static let minBytes = 1 << 19
 
   /// Whether this process keeps a vector of this size in a file.
   package static func takes(_ byteCount: Int) -> Bool { byteCount >= minBytes && current != nil }
 
   package let settings: Settings
-  private let memory: Memory?
+  private let isMemoryShort: @Sendable () -> Bool
   /// The files in memory, whether they are lent or not. Together they stay within the budget.
   private let buffers = Mutex<[VectorFile]>([])
   private let firstFailure = Mutex<String?>(nil)
 
-  /// - Parameter memory: nil to use only the disk.
-  package init(_ settings: Settings, memory: Memory? = nil) {
+  /// - Parameter isMemoryShort: whether the host has so little memory left that vectors should go to the disk.
+  package init(_ settings: Settings, isMemoryShort: @escaping @Sendable () -> Bool = { false }) {
     self.settings = settings
-    self.memory = memory
+    self.isMemoryShort = isMemoryShort
   }
 
   /// The first reason why a file could not be made; nil if there is none. After a failure, the process should exit,
-  /// since vectors fall back to ordinary memory, which the budget does not limit.
+  /// since vectors fall back to the heap, which the budget does not limit.
   package var failure: String? { firstFailure.withLock { $0 } }
 
-  /// A file with reserved space; nil if the vector is small, or after setting `failure`.
+  package func allocate(_ byteCount: Int) -> (base: UnsafeMutableRawPointer, owner: AnyObject)? {
+    makeFile(byteCount: byteCount).map { ($0.base, $0) }
+  }
+
+  /// A file with reserved space; nil if the vector is small, if no descriptor is free, or after setting `failure`.
   package func makeFile(byteCount: Int) -> VectorFile? {
     guard byteCount >= Self.minBytes else { return nil }
     // While memory is short, the budget is used only if the node would otherwise end with a full disk.
-    if memory?.isShort() == true, hasDiskSpace(for: byteCount) {
+    if isMemoryShort(), hasDiskSpace(for: byteCount) {
       buffers.withLock { $0.removeAll { !$0.isLent } }
       return makeFileOnDisk(byteCount: byteCount)
     }
@@ -79,25 +70,18 @@ package final class VectorStore: Sendable {
   }
 
   /// A copy of `vector` on disk, if it occupies the memory budget and `Settings.spillsVectors` is set; otherwise
-  /// `vector` itself.
-  func spilled(_ vector: Vector) -> Vector {
+  /// `vector` itself. The copy is written once, whereas the memory can take another vector in each step.
+  package func spilled(_ vector: Vector) -> Vector {
     guard settings.spillsVectors, let file = vector.file, buffers.withLock({ $0.contains(where: file.isLoan) }),
-      let copy = makeFileOnDisk(byteCount: file.bytes.count), let base = copy.bytes.baseAddress
+      let copy = makeFileOnDisk(byteCount: file.bytes.count)
     else { return vector }
     copy.bytes.copyMemory(from: vector.storedBytes)
-    return Vector(at: base, count: vector.count, quantization: vector.quantization, owner: copy)
-  }
-
-  /// A vector in a file that is never reused, written by `body`; nil after setting `failure`.
-  package func makeVectorOnDisk(count: Int, _ body: (UnsafeMutableBufferPointer<Float>) -> Void) -> Vector? {
-    guard let file = makeFileOnDisk(byteCount: 4 * count), let base = file.bytes.baseAddress else { return nil }
-    body(file.bytes.bindMemory(to: Float.self))
-    return Vector(at: base, count: count, owner: file)
+    return Vector(at: copy.base, count: vector.count, quantization: vector.quantization, owner: copy)
   }
 
   /// A loan of an idle or new memory file; nil if the budget has no room, or a system call fails.
   private func borrowMemory(byteCount: Int) -> VectorFile? {
-    guard let memory, byteCount <= settings.memoryBytes else { return nil }
+    guard byteCount <= settings.memoryBytes else { return nil }
     return buffers.withLock { buffers in
       if let idle = buffers.first(where: { $0.bytes.count == byteCount && !$0.isLent }) { return idle.lend() }
       // Any idle buffers have the wrong size. Frees them until a new one fits into the budget.
@@ -105,7 +89,7 @@ package final class VectorStore: Sendable {
         guard let idle = buffers.firstIndex(where: { !$0.isLent }) else { return nil }
         buffers.remove(at: idle)
       }
-      let descriptor = memory.open()
+      let descriptor = byz_open_memory()
       guard descriptor >= 0, Self.reserve(byteCount, in: descriptor) == 0,
         let buffer = VectorFile(owning: descriptor, byteCount: byteCount)
       else { return nil }
@@ -131,25 +115,24 @@ package final class VectorStore: Sendable {
     return descriptor
   }
 
-  /// A new file on disk; nil after setting `failure`. These files are not reused, since deleting one cancels the
-  /// kernel's pending writes.
-  private func makeFileOnDisk(byteCount: Int) -> VectorFile? {
+  /// A new file on disk; nil if no descriptor is free, or after setting `failure`. These files are not reused, since
+  /// deleting one cancels the kernel's pending writes.
+  package func makeFileOnDisk(byteCount: Int) -> VectorFile? {
     guard hasDiskSpace(for: byteCount) else { return fail(ENOSPC, byteCount) }
     let descriptor = openOnDisk()
-    guard descriptor >= 0 else { return fail(errno, byteCount) }
+    // A flood of connections can take all descriptors for a moment, and must not end the node.
+    guard descriptor >= 0 else { return errno == EMFILE ? nil : fail(errno, byteCount) }
     let code = Self.reserve(byteCount, in: descriptor)
     guard code == 0 else { return fail(code, byteCount) }
     return VectorFile(owning: descriptor, byteCount: byteCount) ?? fail(ENOMEM, byteCount)
   }
 
-  /// Gives an empty file space for a vector, and a serial number. Writing to a mapped page without space would end the
-  /// process.
+  /// Gives an empty file space for a vector. Writing to a mapped page without space would end the process.
   ///
   /// - Returns: 0, or an error code after closing the file.
   private static func reserve(_ byteCount: Int, in descriptor: Int32) -> Int32 {
     var code = EINTR
-    while code == EINTR { code = posix_fallocate(descriptor, 0, byteCount + VectorFile.serialBytes) }
-    if code == 0, VectorFile.writeNewSerial(to: descriptor, byteCount: byteCount) == nil { code = errno }
+    while code == EINTR { code = posix_fallocate(descriptor, 0, byteCount) }
     if code != 0 { close(descriptor) }
     return code
   }
@@ -163,9 +146,6 @@ package final class VectorStore: Sendable {
 }
 
 extension Vector {
-  /// The same elements, for a node that keeps them for several steps.
-  ///
-  /// If a `VectorStore` has too little memory for all vectors, this is a copy on the disk. That is written once,
-  /// whereas the memory can take another vector in each step.
-  package var spilled: Vector { VectorStore.current?.spilled(self) ?? self }
+  /// The file that holds this vector; nil if it is not in a `VectorFile`, or is only a part of one.
+  package var file: VectorFile? { (owner as? VectorFile).flatMap { $0.bytes.count == storedBytes.count ? $0 : nil } }
 }

@@ -1,9 +1,10 @@
+import ByzNumerics
 import Foundation
 import Synchronization
 import TestSupport
 import Testing
 
-@testable import ByzNumerics
+@testable import ByzVectorStore
 
 @Suite struct VectorStoreTests {
   private let directory = TemporaryDirectory()
@@ -34,25 +35,16 @@ import Testing
 
   private final class Host: Sendable {
     let isShort = Atomic(false)
-    let openedCount = Atomic(0)
   }
 
   private let host = Host()
 
-  /// A store whose memory is /dev/shm.
   private func store(forVectors count: Int, spillsVectors: Bool = false, headroom: Int = 0) -> VectorStore {
     var settings = VectorStore.Settings(directory: directory.path)
     settings.headroom = headroom
     settings.memoryBytes = count * Self.size
     settings.spillsVectors = spillsVectors
-    let memory = VectorStore.Memory(
-      open: { [host] in
-        host.openedCount.add(1, ordering: .relaxed)
-        let name = "/byzsgd-\(UUID().uuidString)"
-        defer { shm_unlink(name) }
-        return shm_open(name, O_RDWR | O_CREAT | O_EXCL, 0o600)
-      }, isShort: { [host] in host.isShort.load(ordering: .relaxed) })
-    return VectorStore(settings, memory: memory)
+    return VectorStore(settings) { [host] in host.isShort.load(ordering: .relaxed) }
   }
 
   private func isOnDisk(_ file: VectorFile?) throws -> Bool {
@@ -65,11 +57,10 @@ import Testing
     #expect(try files.map(isOnDisk) == [false, false, true])
   }
 
-  @Test func memoryIsUsedAgainWithAnotherSerialNumber() throws {
+  @Test func memoryIsUsedAgain() {
     let store = store(forVectors: 5)
-    let serials = (0..<3).compactMap { _ in store.makeFile(byteCount: Self.size)?.serial }
-    #expect(Set(serials).count == 3)
-    #expect(host.openedCount.load(ordering: .relaxed) == 1)
+    store.makeFile(byteCount: Self.size)?.bytes[0] = 7
+    #expect(store.makeFile(byteCount: Self.size)?.bytes[0] == 7)
   }
 
   /// The process for links gets such a copy of the descriptor.
@@ -93,12 +84,13 @@ import Testing
 
   @Test func theBudgetIsNotUsedWhileTheHostIsShortOfMemory() throws {
     let store = store(forVectors: 5)
+    store.makeFile(byteCount: Self.size)?.bytes[0] = 7
     for isShort in [false, true, false] {
       host.isShort.store(isShort, ordering: .relaxed)
       #expect(try isOnDisk(store.makeFile(byteCount: Self.size)) == isShort)
     }
     // The first buffer was given back to the host.
-    #expect(host.openedCount.load(ordering: .relaxed) == 2)
+    #expect(store.makeFile(byteCount: Self.size)?.bytes[0] == 0)
   }
 
   @Test func theBudgetIsUsedIfTheDiskIsShortToo() throws {
@@ -106,7 +98,6 @@ import Testing
     host.isShort.store(true, ordering: .relaxed)
     for _ in 0..<2 { #expect(try !isOnDisk(store.makeFile(byteCount: Self.size))) }
     #expect(store.failure == nil)
-    #expect(host.openedCount.load(ordering: .relaxed) == 1)
   }
 
   @Test(arguments: [false, true]) func aSpilledVectorLeavesASmallBudget(isSmall: Bool) throws {
