@@ -66,6 +66,6 @@ jobs:
           fetch-depth: 0
       - run: git config --system safe.directory '*'
       - run: scripts/setup python3
-      - run: scripts/measurements/compare-commit | tee --append "$GITHUB_STEP_SUMMARY"
+      - run: scripts/measurements/compare-commit --all | tee --append "$GITHUB_STEP_SUMMARY"
         # With pipefail.
         shell: bash

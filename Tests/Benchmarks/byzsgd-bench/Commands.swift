@@ -16,7 +16,7 @@ struct Benchmarks: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "byzsgd-bench", abstract: "Measure ByzSGD, and search for bugs in it.",
     subcommands: [
-      BenchStep.self, BenchAggregation.self, BenchLinks.self, BenchScaling.self, BenchResilience.self, BenchSearch.self,
+      BenchAggregation.self, BenchLinks.self, BenchScaling.self, BenchResilience.self, BenchSearch.self,
       SwarmCommand.self,
     ])
 
@@ -28,26 +28,6 @@ private func nodeProgram() throws -> String {
   let path = try URL(filePath: runningProgram()).deletingLastPathComponent().appending(path: "byzsgd").path
   try require(access(path, X_OK) == 0, "\(path) is missing; build both programs with scripts/build")
   return path
-}
-
-struct BenchStep: Benchmark {
-  static let configuration = CommandConfiguration(
-    commandName: "step", abstract: "Time whole steps in real processes, with and without the defence.",
-    discussion: """
-      The topology runs without its faults, in turn with the same workers and one trusted server that averages. Both \
-      also run over TCP. If each node has its own host, the defence costs the CPU time of the busiest node.
-      """)
-
-  @OptionGroup var options: BenchTopology
-  @OptionGroup var output: BenchOutput
-
-  @Option(help: "The number of repetitions.")
-  var runs = 3
-
-  func measure(showing progress: ProgressBar) throws -> any BenchmarkReport {
-    try require((1...1000).contains(runs), "--runs must be from 1 to 1000")
-    return try StepBenchmark.run(options.readSteps(), runs: runs, executable: nodeProgram(), showing: progress)
-  }
 }
 
 struct BenchAggregation: Benchmark {

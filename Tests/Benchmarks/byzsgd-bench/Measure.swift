@@ -58,3 +58,15 @@ extension LocalAddresses {
     return topology.placing(nodes, security: hasKeys ? .curve : .none)
   }
 }
+
+extension Topology {
+  /// This run on one host, without faults, after `change`.
+  func varied(name: String, _ change: (inout Topology) -> Void = { _ in }) -> Topology {
+    onOneHost.with {
+      $0.name = name
+      $0.faults = [:]
+      $0.security = .none
+      change(&$0)
+    }
+  }
+}

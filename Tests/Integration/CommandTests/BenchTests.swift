@@ -22,30 +22,6 @@ import Testing
     return try decoder.decode(type, from: Data(text.utf8))
   }
 
-  /// The timeouts are so long that no node continues without another, so the bytes can be counted.
-  @Test func aStepAndItsParts() throws {
-    let result = try bench(
-      "step", topology, "--runs", "1", "--set", "training.steps=40", "--set", "quorum.grace_ms=10000", "--set",
-      "quorum.delta_ms=10000", "--set", "protocol=paper", "--json",
-      "--quiet")
-    #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
-    let report = try decode(StepReport.self, result.output)
-    #expect(report.servers == 5 && report.workers == 7 && report.runs == 1)
-    // 35 models and 35 momentums of 64 + 40 bytes in a step, and 20 models for a gather every tenth. Requests and the
-    // replies to them come on top, and a busy host has more of these.
-    #expect((7_488..<2 * 7_488).contains(report.bytes))
-    let all = try #require(report.cpu["all"])
-    let server = try #require(report.cpu["server"])
-    #expect(all.total > server.total && server.machine > 0 && server.network > 0 && server.links > 0)
-    for defence in [report.onOneMachine, report.acrossMachines] {
-      #expect(defence.ratio == defence.largest / defence.undefendedLargest && defence.undefendedLargest > 0)
-    }
-    #expect(report.secondsToFirstStep.median > 0)
-    for line in ["MB in a step", "checks, medians", "undefended", "until the first step"] {
-      #expect(report.text.contains(line), "\(report.text)")
-    }
-  }
-
   /// Hostile peers connect to every server. The run completes, they are counted, and servers need no more memory.
   @Test func linksUnderAttack() throws {
     let result = try bench(
@@ -148,12 +124,11 @@ import Testing
   }
 
   @Test(arguments: [
-    ("step TOPOLOGY --runs 0", "--runs must be from 1 to 1000"),
-    ("step TOPOLOGY --set training.steps=1", "training.steps: must be at least 2 to measure a step"),
+    ("links TOPOLOGY --runs 0", "--runs must be from 1 to 1000"),
     ("links TOPOLOGY --set training.steps=1", "training.steps: must be at least 2 to measure a step"),
-    ("step nowhere.yaml", "nowhere.yaml"),
-    ("step TOPOLOGY --set simulation.gradient_ms=5", "simulation.gradient_ms=5: this is for simulated runs"),
-    ("step TOPOLOGY --fault worker-0=reversed", "Unknown option '--fault'"),
+    ("links nowhere.yaml", "nowhere.yaml"),
+    ("links TOPOLOGY --set simulation.gradient_ms=5", "simulation.gradient_ms=5: this is for simulated runs"),
+    ("links TOPOLOGY --fault worker-0=reversed", "Unknown option '--fault'"),
   ])
   func wrongUsageIsExplained(arguments: String, message: String) throws {
     let words = arguments.split(separator: " ").map { $0 == "TOPOLOGY" ? topology : String($0) }
@@ -165,20 +140,19 @@ import Testing
   @Test(.timeLimit(.minutes(10)), arguments: [false, true]) func canBeInterrupted(inALaunch: Bool) throws {
     // A signal that arrives while a launch is being prepared takes effect after that launch.
     let steps = inALaunch ? 1_000_000 : 100
-    let run = try Running(["step", topology, "--set", "training.steps=\(steps)"], program: Program.benchPath)
-    #expect(run.waits(for: "0/12"))
-    while inALaunch && !isListening("server-0", of: run.process.processIdentifier) { sched_yield() }
+    let run = try Running(["links", topology, "--set", "training.steps=\(steps)"], program: Program.benchPath)
+    #expect(run.waits(for: "0/9"))
+    while inALaunch && !hasLaunched(run.process.processIdentifier) { sched_yield() }
     run.process.interrupt()
     let result = try run.wait()
     #expect(result.status == 130 && result.output.isEmpty)
   }
 
-  /// Whether the directory of sockets of the launcher `pid` has that of `node`.
-  private func isListening(_ node: String, of pid: pid_t) -> Bool {
-    ["/dev/shm", "/tmp"].contains { parent in
-      ((try? FileManager.default.contentsOfDirectory(atPath: parent)) ?? []).contains {
-        $0.hasPrefix("byzsgd-sockets-\(pid)-") && FileManager.default.fileExists(atPath: "\(parent)/\($0)/\(node)")
-      }
+  /// Whether the process `pid` has started a node.
+  private func hasLaunched(_ pid: pid_t) -> Bool {
+    ((try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []).contains { process in
+      let arguments = (try? readNamedFile("/proc/\(process)/cmdline", atMost: 1 << 16)) ?? Data()
+      return String(decoding: arguments, as: UTF8.self).contains("--launched-by\0\(pid)\0")
     }
   }
 }
