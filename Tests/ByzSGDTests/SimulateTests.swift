@@ -1,5 +1,6 @@
 import ByzSGD
 import Foundation
+import Synchronization
 import TestSupport
 import Testing
 
@@ -136,5 +137,20 @@ private struct OutOfCoffee: LocalizedError {
     }
     let found = await task.value
     #expect(found.hasPrefix("interrupted after 0 steps"))
+  }
+
+  /// Large batches are computed on other threads, where many still wait when the second of 40 workers fails.
+  @Test func aFailedRunLeavesNoGradientBehind() {
+    func gradientsComputed(withBatch batch: Int) -> Int {
+      let calls = Mutex(0)
+      let model = Mean(alter: { _, _ in
+        calls.withLock { $0 += 1 }
+        throw OutOfCoffee()
+      })
+      let found = message { try train(model, ["training.batch=\(batch)", "workers.count=40"]) }
+      #expect(found.contains("no coffee"))
+      return calls.withLock { $0 }
+    }
+    #expect(gradientsComputed(withBatch: 100_000) == gradientsComputed(withBatch: 1))
   }
 }

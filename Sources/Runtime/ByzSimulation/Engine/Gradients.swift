@@ -57,4 +57,9 @@ struct Gradients {
     if queues.isEmpty { compute() } else { queues[node % queues.count].async(execute: compute) }
     return promise
   }
+
+  /// Waits until no thread computes a gradient any more.
+  func drain() {
+    for queue in queues { queue.sync {} }
+  }
 }

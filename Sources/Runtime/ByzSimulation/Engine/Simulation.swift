@@ -242,6 +242,8 @@ package final class Simulation {
   ///
   /// - Throws: errors of the observer.
   package func run() throws -> Result {
+    // A gradient that is never due must not outlive the run, since its source may refer to the caller's objects.
+    defer { gradients.drain() }
     for number in roster.all { queue.insert(.start(number, hasDisk: false), at: .start) }
     schedulePlans()
     // The last signatures are still in flight when the last node reaches the last step.
