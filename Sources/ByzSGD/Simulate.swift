@@ -30,7 +30,8 @@ public struct TrainingError: Error, CustomStringConvertible {
 /// ```
 ///
 /// The same topology gives the same bits each time. The call blocks until the run ends, or its task is cancelled.
-/// Several simulations can run at once. If a node fails, it prints the reason on standard error.
+/// Several simulations can run at once; each keeps one file open for each node. If a node fails, it prints the reason
+/// on standard error.
 ///
 /// - Parameters:
 ///   - model: The model, whose name the topology has in `model.swift`.

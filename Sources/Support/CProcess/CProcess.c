@@ -12,6 +12,7 @@
 #include <netinet/in.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
@@ -72,6 +73,8 @@ ssize_t byz_receive_with_file(int socket, void *bytes, size_t count, int *file) 
   }
   return received;
 }
+
+void byz_print_to_standard_error(void) { stdout = stderr; }
 
 int byz_is_in_memory(const char *path) {
   struct statfs status;

@@ -23,6 +23,7 @@ extension Command {
 
   /// Performs the command, prints errors on standard error, and exits.
   package func run() throws {
+    StandardOutput.divertPrinting()
     let status: Int32
     do {
       let outcome = try perform()

@@ -1,3 +1,4 @@
+import CProcess
 import Foundation
 
 /// Standard output, which is for results.
@@ -9,6 +10,9 @@ package enum StandardOutput {
       _ = open("/dev/null", descriptor == STDIN_FILENO ? O_WRONLY : O_RDONLY)
     }
   }
+
+  /// Sends what a user's model prints to standard error. There it reaches a node's log, and cannot spoil a result.
+  package static func divertPrinting() { byz_print_to_standard_error() }
 
   /// Writes all of `data`.
   ///

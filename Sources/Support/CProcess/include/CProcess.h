@@ -44,6 +44,9 @@ int byz_open_process(pid_t process);
 // `pidfd_send_signal`. Returns 0, or -1 with errno set.
 int byz_signal_process(int descriptor, int signal);
 
+// Makes C's `stdout`, and so Swift's `print`, write to standard error. The descriptor of standard output is unchanged.
+void byz_print_to_standard_error(void);
+
 // Whether the file system of `path` keeps its files in memory.
 int byz_is_in_memory(const char *path);
 

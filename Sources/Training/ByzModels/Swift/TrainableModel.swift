@@ -46,7 +46,8 @@ public protocol TrainableModel: Sendable {
 
   /// Returns the mean loss over `batch` at the d `parameters`, and its gradient.
   ///
-  /// A worker skips a gradient that is infinite or NaN, and the run's summary counts these steps.
+  /// A worker skips a gradient that is infinite or NaN, and the run's summary counts these steps. Return one for
+  /// unusable `parameters`, and do not throw or trap: attackers influence them, and could then end the worker.
   ///
   /// - Throws: Any error. The worker then fails, and reports it. So it does if the gradient does not have d elements.
   func gradient(at parameters: [Float], for batch: Batch<Example>) throws -> Gradient
