@@ -66,12 +66,18 @@ ssize_t byz_receive_with_file(int socket, void *bytes, size_t count, int *file) 
   union one_descriptor control;
   struct msghdr message = {
     .msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = CMSG_LEN(sizeof *file)};
-  const ssize_t received = recvmsg(socket, &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-  const struct cmsghdr *header = received < 0 ? NULL : CMSG_FIRSTHDR(&message);
+  // Without MSG_PEEK, the kernel would drop a file for which this process has no free descriptor.
+  const ssize_t received = recvmsg(socket, &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC | MSG_PEEK);
+  if (received <= 0) return received;
+  if (message.msg_flags & MSG_CTRUNC) {
+    errno = EAGAIN;
+    return -1;
+  }
+  const struct cmsghdr *header = CMSG_FIRSTHDR(&message);
   if (header && header->cmsg_type == SCM_RIGHTS && header->cmsg_len == CMSG_LEN(sizeof *file)) {
     memcpy(file, CMSG_DATA(header), sizeof *file);
   }
-  return received;
+  return recv(socket, bytes, (size_t)received, MSG_DONTWAIT);
 }
 
 void byz_print_to_standard_error(void) { stdout = stderr; }

@@ -30,4 +30,24 @@ import Testing
     for file in files { file.bytes[0] = 9 }
     #expect(received.map(\.bytes.first) == [3, 9, 9, 4])
   }
+
+  /// It has its own process, since it takes all descriptors.
+  @Test func aFileWaitsForAFreeDescriptor() async {
+    await #expect(processExitsWith: .success) {
+      let ends = try OwnedDescriptor.socketPair()
+      let here = Channel(ends.0)
+      let there = Channel(ends.1)
+      let payload = SharedBytes(try VectorFileTests().file(of: 7))
+      try #require(try there.write(ChannelMessage(kind: .message, payload: payload)))
+      var limit = rlimit(rlim_cur: 100, rlim_max: 100)
+      try #require(setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0)
+      var flood: [OwnedDescriptor] = []
+      while let taken = try? OwnedDescriptor("/dev/null") { flood.append(taken) }
+      #expect(try here.next() == nil)
+      flood.removeLast()
+      let received = try #require(try here.next()?.payload)
+      #expect(received.bytes.last == 7)
+      withExtendedLifetime((flood, received, there)) {}
+    }
+  }
 }

@@ -62,7 +62,7 @@ final class Channel {
   /// The file that goes with the next byte.
   private var outgoingFile: VectorFile?
   /// The descriptors of messages that are not parsed yet.
-  private var incomingFiles: [OwnedDescriptor] = []
+  private var incomingFiles: [Int32] = []
 
   private static let prefixLength = 16
   private static let maxPayloadBytes: UInt64 = 1 << 40
@@ -74,7 +74,10 @@ final class Channel {
     setsockopt(descriptor, SOL_SOCKET, SO_SNDBUF, &size, socklen_t(MemoryLayout<Int32>.size))
   }
 
-  deinit { buffer.deallocate() }
+  deinit {
+    buffer.deallocate()
+    for file in incomingFiles { close(file) }
+  }
 }
 
 // MARK: - Writing
@@ -138,8 +141,12 @@ extension Channel {
       incoming.map { UnsafeMutableRawBufferPointer(rebasing: $0.memory[$0.filled...]) }
       ?? UnsafeMutableRawBufferPointer(rebasing: buffer[unread.upperBound...])
     var file: Int32 = -1
-    let count = byz_receive_with_file(descriptor, room.baseAddress, room.count, &file)
-    if file >= 0 { incomingFiles.append(OwnedDescriptor(FileDescriptor(rawValue: file))) }
+    // A file waits in the socket while a flood of connections has taken all descriptors.
+    let count =
+      incoming == nil
+      ? byz_receive_with_file(descriptor, room.baseAddress, room.count, &file)
+      : recv(descriptor, room.baseAddress, room.count, Int32(MSG_DONTWAIT))
+    if file >= 0 { incomingFiles.append(file) }
     if count < 0 {
       if Errno.last == .interrupted { return true }
       guard Errno.last == .wouldBlock else { throw End(reason: Errno.last.description) }
@@ -169,8 +176,8 @@ extension Channel {
     unread = unread.lowerBound + Self.prefixLength + detailCount..<unread.upperBound
     guard payloadCount > 0 else { return ChannelMessage(kind: kind, details: details) }
     if prefix[1] == 1 {
-      guard !incomingFiles.isEmpty, case let received = incomingFiles.removeFirst(),
-        let file = VectorFile(owning: fcntl(received.rawValue, F_DUPFD_CLOEXEC, 0), byteCount: Int(payloadCount))
+      guard !incomingFiles.isEmpty,
+        let file = VectorFile(owning: incomingFiles.removeFirst(), byteCount: Int(payloadCount))
       else { throw End(reason: "the file of a vector is missing or cannot be mapped") }
       return ChannelMessage(kind: kind, details: details, payload: SharedBytes(file))
     }

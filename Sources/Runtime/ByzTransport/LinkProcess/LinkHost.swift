@@ -185,7 +185,8 @@ package final class LinkHost {
       let time = Duration.seconds(channelMessage.decoded(Double.self) ?? 0)
       outbox.put(try ChannelMessage(.reportReply, encoding: report(silentFor: time)), in: .reportReply)
     case .fileTaken:
-      filesInChannel -= 1
+      // The node also reports a vector that came as bytes, and that it has put into a file itself.
+      filesInChannel = max(0, filesInChannel - 1)
     case .setUp, .ready, .failed, .status, .report, .reportReply, .end:
       break
     }

@@ -32,7 +32,7 @@ int byz_open_memory(void);
 ssize_t byz_send_with_file(int socket, const void *bytes, size_t count, int file);
 
 // `recv` on a local socket without blocking. Sets `file` if a descriptor came with the bytes. New programs do not
-// inherit it.
+// inherit it. While this process has no free descriptor for it, the call reads nothing, and fails with EAGAIN.
 ssize_t byz_receive_with_file(int socket, void *bytes, size_t count, int *file);
 
 // Allocates `count` bytes of disk space after the end of a file, without changing its size. Ignores failures.
