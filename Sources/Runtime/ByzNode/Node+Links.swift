@@ -8,23 +8,6 @@ import ByzVectorStore
 import Foundation
 
 extension Topology {
-  /// Whether the sockets of `node` are in a process of their own, as they are where strangers can connect.
-  /// A faulty node has them in its own process, since `LinkHost` sends only what honest nodes send.
-  fileprivate func hasLinkProcess(_ node: NodeID) -> Bool { isReachable && faults[node] == nil }
-
-  /// Divides the budget of `node` between its own process and that for its links, which stores the vectors that arrive.
-  func divide(_ store: VectorStore.Settings, of node: NodeID) -> (
-    own: VectorStore.Settings, links: VectorStore.Settings
-  ) {
-    let needs = footprint(of: node.role)
-    let all = store.spillsVectors ? needs.received + needs.computed : needs.vectors
-    var links = store
-    links.memoryBytes = hasLinkProcess(node) ? Int(Double(store.memoryBytes) * needs.received / all) : 0
-    var own = store
-    own.memoryBytes -= links.memoryBytes
-    return (own, links)
-  }
-
   /// The message format of the run, for `node`.
   package func codec(of node: NodeID, terms: [UInt8]? = nil) -> Codec {
     Codec(node: node, digest: digest, terms: terms, configuration: protocolConfiguration)

@@ -104,8 +104,9 @@ package final class Node {
     initialModels = InitialModelCheck(in: topology, logger: logger)
     self.directory = directory
     try Self.checkSocketPaths(of: id, in: topology)
-    let stores = VectorPlacement(topology).storeSettings(of: id, in: directory).map { topology.divide($0, of: id) }
-    if let stores { VectorStore.current = VectorPlacement(topology).makeStore(stores.own) }
+    let placement = VectorPlacement(topology)
+    let stores = placement.storeSettings(of: id, in: directory).map { placement.divide($0, of: id) }
+    if let stores { VectorStore.current = placement.makeStore(stores.own) }
     links = try Self.openLinks(of: id, in: topology, secretKey, store: stores?.links, directory: directory)
     let mailbox = Mailbox(waking: links.waker)
     self.mailbox = mailbox

@@ -47,6 +47,10 @@ extension Topology {
     nodes.contains { $0.key.role == .server && $0.value.address?.hasPrefix("ipc:///") == false }
   }
 
+  /// Whether the sockets of `node` are in a process of their own, as they are where strangers can connect.
+  /// A faulty node has them in its own process, since `LinkHost` sends only what honest nodes send.
+  package func hasLinkProcess(_ node: NodeID) -> Bool { isReachable && faults[node] == nil }
+
   /// What `nodes` need together among honest peers.
   package func footprint(of nodes: [NodeID]) -> Footprint {
     Role.allCases.reduce(into: Footprint()) { sum, role in

@@ -42,6 +42,24 @@ import Testing
     #expect(problem?.hasPrefix("BYZSGD_VECTOR_MEMORY: 'lots' is not an amount of memory") == true)
   }
 
+  @Test func hostileVectorsStayInMemoryWhereTheyFit() throws {
+    let text = """
+      model: {python: a.py, tensors: {w: [1000000]}}
+      security: none
+      servers: {byzantine: 0, nodes: [{id: server-0, address: "tcp://alpha:7000"}]}
+      workers: {count: 7, byzantine: 2}
+      """
+    let topology = try Topology(yaml: text, file: "/t.yaml")
+    let hostile = topology.hostileBytes(at: .server)
+    let budget = Int(hostile + 3 * topology.footprint(of: .server).vectors)
+    let placement = VectorPlacement(topology, environment: [VectorPlacement.memoryVariable: "\(budget / 1_000_000)M"])
+    let store = try #require(placement.storeSettings(of: .server(0), in: RunDirectory(path: "/run")))
+    let (own, links) = placement.divide(store, of: .server(0))
+    #expect(own.memoryBytes + links.memoryBytes == budget)
+    #expect(Double(own.memoryBytes) >= topology.footprint(of: .server).computed)
+    #expect(Double(links.memoryBytes) >= hostile + topology.footprint(of: .server).received)
+  }
+
   @Test func aHostThatIsTooSmallIsRefusedWithAdvice() throws {
     func problem(_ placement: VectorPlacement, free: Int, isInMemory: Bool = false) -> String {
       placement.problem(running: all, in: "/run") { _ in

@@ -66,6 +66,22 @@ package struct VectorPlacement {
     return settings
   }
 
+  /// Divides the budget of `node` between its own process and that for its links, which stores the vectors that arrive.
+  package func divide(_ store: VectorStore.Settings, of node: NodeID) -> (
+    own: VectorStore.Settings, links: VectorStore.Settings
+  ) {
+    var own = store
+    if topology.hasLinkProcess(node) {
+      let needs = topology.footprint(of: node.role)
+      let all = store.spillsVectors ? needs.received + needs.computed : needs.vectors
+      // Hostile peers fill the store of the links, so that gets most of a large budget.
+      own.memoryBytes = Int(min(Double(store.memoryBytes) * (1 - needs.received / all), 2 * needs.vectors))
+    }
+    var links = store
+    links.memoryBytes -= own.memoryBytes
+    return (own, links)
+  }
+
   /// A store that gives up its budget while this host or container is short of memory.
   package func makeStore(_ settings: VectorStore.Settings) -> VectorStore {
     // A large host is not short while it has room for the whole run once more.
@@ -115,7 +131,9 @@ extension VectorPlacement {
     let own = topology.footprint(of: node.role)
     let free = Double(FileSystem(of: store.directory).freeBytes)
     let vectors = own.vectors + topology.hostileBytes(at: node.role)
-    let worst = max(0, vectors - Double(store.memoryBytes)) + own.checkpoints
+    // The process for the links cannot use what the node leaves of its part.
+    let unused = topology.hasLinkProcess(node) ? Double(divide(store, of: node).own.memoryBytes) - own.vectors : 0
+    let worst = max(0, vectors - Double(store.memoryBytes) + max(0, unused)) + own.checkpoints
     guard worst > free else { return nil }
     return "hostile peers can make this node need \(byteSize(worst)) in \(store.directory), which has "
       + "\(byteSize(free)) free; it ends if the disk is full"
