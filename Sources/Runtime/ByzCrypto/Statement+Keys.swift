@@ -9,10 +9,14 @@ extension SignedStatement {
 }
 
 extension Statement {
+  /// The line that the author signs.
+  ///
+  /// That of a vector must change with the way in which vectors are hashed. Otherwise the signatures of one vector from
+  /// before and after an upgrade would prove an equivocation.
   package func text(run: [UInt8]) -> [UInt8] {
     let what =
       switch subject {
-      case .vector(let kind, let step): "\(kind.signedName) \(step) in generation \(generation)"
+      case .vector(let kind, let step): "chunked \(kind.signedName) \(step) in generation \(generation)"
       case .incarnation: "beginning"
       case .finalModel: "final float32 model in generation \(generation)"
       }

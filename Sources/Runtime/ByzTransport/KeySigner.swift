@@ -5,9 +5,9 @@ import ByzProtocol
 ///
 /// It signs a line of ASCII text, which any program with Ed25519 can verify:
 ///
-///     byzsgd RUN: momentum 12 in generation 0 of worker-5 is HASH
+///     byzsgd RUN: chunked momentum 12 in generation 0 of worker-5 is HASH
 ///
-/// RUN is the digest of the topology, and HASH the vector's hash, both in hexadecimal.
+/// RUN is the digest of the topology, and HASH the vector's hash over its chunks, both in hexadecimal.
 package struct KeySigner: Signer {
   private let keys: LinkKeys
   private let run: [UInt8]
