@@ -34,6 +34,7 @@ jobs:
           - scripts/test viewers
           - scripts/setup && swift test
           - scripts/setup && BYZSGD_TESTS=all swift test --filter SimulatorTierTests
+          - scripts/setup && swift build -c release --package-path topologies/examples/houses
           - scripts/setup && scripts/fuzz
           - scripts/sanitize
           - scripts/coverage

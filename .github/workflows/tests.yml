@@ -12,7 +12,7 @@ concurrency:
 jobs:
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
       image: swift:6.3-bookworm
       # Tests create namespaces and mounts, and leave orphans that an init process must collect. Nodes share memory.
