@@ -292,8 +292,7 @@ def test_only_the_site_grants_more(site):
             assert grant.split()[0] in site.trial(grants, status=1)
             grants += f" {grant}"
         assert "must not read" in site.trial("--allow-path ..", status=64)
-        # A launcher's sockets may appear there.
-        assert "it would reach /dev/shm." in site.trial("--allow-path /dev/shm", status=64)
+        assert "may put their sockets into /dev/shm." in site.trial("--allow-path /dev/shm", status=64)
         site(f"keys topology.yaml --site beta {grants}")
         site.launch()
     # Another account gets these files as a proposal.

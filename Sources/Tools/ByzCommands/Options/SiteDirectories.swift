@@ -53,14 +53,18 @@ struct SiteDirectories {
   /// - Throws: if the program must not read one of `paths`, even with a grant.
   func check(_ paths: [String]) throws {
     for path in paths.map(realPath) {
-      // A launcher may make its directory of sockets later.
-      let contained = (secrets + PrivateSocket.parents).map(realPath).first { $0.isWithin(path) }
+      let contained = secrets.map(realPath).first { $0.isWithin(path) }
       // An exported model may lie in its run directory.
       let containing = closed.map(realPath).first { path.isWithin($0) && path.fileExtension != "safetensors" }
       if let secret = try contained ?? containing ?? Self.firstSecret(in: path) {
         throw UsageFailure(
           description: "the program must not read \(path), since it would reach \(secret). Name a directory without "
             + "keys, runs, sockets, pipes or your home directory")
+      }
+      if let parent = PrivateSocket.parents.first(where: { realPath($0).isWithin(path) }) {
+        throw UsageFailure(
+          description: "the program must not read \(path), since other runs may put their sockets into \(parent). "
+            + "Name a subdirectory")
       }
     }
   }
