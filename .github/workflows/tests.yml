@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 90
     container:
       image: swift:6.3-bookworm
-      # Tests create namespaces and mounts, and leave orphans that an init process must collect. Nodes share memory.
+      # Tests create namespaces and mounts, and leave orphans that an init process must collect.
       options: --privileged --init --shm-size 2g
     steps:
       - uses: actions/checkout@v4
