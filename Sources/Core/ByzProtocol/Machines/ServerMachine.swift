@@ -165,6 +165,7 @@ package struct ServerMachine: TrainingMachine {
   mutating func gather(_ updated: Vector) -> [Action] {
     let own = configuration.resources.sharedModel(updated).spilled
     phase = .gathering(own: own)
+    progress.gatherStep = step
     return exchange(own) + advance()
   }
 

@@ -170,7 +170,10 @@ package struct GenerationMachine: Machine {
       case .unableToResume: claimRestart()
       case .stopped, .completed: completion.noteEnd(of: machine, &state)
       }
-    if progress.resumedStep != previous.resumedStep { stallTimeout.restart(at: now) }
+    // Attackers can use up the grace periods of the first step. Its gather must not then count as a stall.
+    if progress.resumedStep != previous.resumedStep || progress.gatherStep != previous.gatherStep {
+      stallTimeout.restart(at: now)
+    }
     if let step = progress.step, step != previous.step { stallTimeout.reach(step, at: now) }
     let hasProgressed = progress.step != previous.step || progress.resumedStep != previous.resumedStep
     if hasProgressed { completion.noteProgress() }
