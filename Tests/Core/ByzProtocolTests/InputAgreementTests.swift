@@ -87,7 +87,9 @@ private struct DrawnInstance {
     }.first
   }
 
-  @Test(arguments: [(5, 1, 3000), (6, 1, 1000), (8, 2, 150), (9, 2, 100)] as [(Int, Int, UInt64)])
+  @Test(
+    arguments: [(4, 1, 3000), (5, 1, 3000), (6, 1, 1000), (7, 2, 200), (8, 2, 150), (9, 2, 100)]
+      as [(Int, Int, UInt64)])
   func honestServersDecideAlike(servers: Int, byzantine: Int, draws: UInt64) {
     #expect(Self.firstFlaw(with: Self.parameters(servers: servers, byzantine: byzantine), draws: draws) == nil)
   }
@@ -101,7 +103,7 @@ private struct DrawnInstance {
     #expect(Self.firstFlaw(with: parameters, draws: 3000) != nil)
   }
 
-  @Test(arguments: [(5, 1, 3, 4), (8, 2, 4, 7), (9, 2, 5, 7)])
+  @Test(arguments: [(4, 1, 2, 4), (5, 1, 3, 4), (7, 2, 3, 7), (8, 2, 4, 7), (9, 2, 5, 7)])
   func thresholds(servers: Int, byzantine: Int, inclusion: Int, fastQuorum: Int) {
     let parameters = Self.parameters(servers: servers, byzantine: byzantine)
     #expect(parameters.inclusion == inclusion)
