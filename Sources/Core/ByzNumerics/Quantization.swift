@@ -55,7 +55,7 @@ extension Vector {
   package var decoded: Vector { quantization == nil ? self : decoding(0..<count) }
 
   /// A copy of the elements in `range`, as floats.
-  func decoding(_ range: Range<Int>) -> Vector {
+  package func decoding(_ range: Range<Int>) -> Vector {
     Vector(uninitialized: range.count) { if let target = $0.baseAddress { decode(range, to: target) } }
   }
 

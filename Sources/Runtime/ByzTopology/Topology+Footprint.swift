@@ -82,6 +82,11 @@ extension Topology {
   /// The size of the quantized momentum or increment that a node makes, in the same unit.
   private var rounded: Double { protocolConfiguration.isQuantized ? travelling : 0 }
 
+  /// The size of the optimizer state in a gather's vector, in the same unit.
+  private var gatheredState: Double {
+    Double(protocolConfiguration.gatheredStateCount) / Double(max(1, model.dimension))
+  }
+
   private var retained: Double { Double(protocolConfiguration.settings.retainedSteps) }
 
   /// In vectors of full precision.
@@ -97,14 +102,16 @@ extension Topology {
     var counts = Footprint()
     // The next momentums can arrive while those of a step are measured, and the models of a gather before it.
     counts.received = 2 * workers * travelling + gathered
-    counts.computed = results + remembered
+    counts.computed = results + remembered + gatheredState
     // The models of R steps and of their gathers, and one that is being evaluated.
-    counts.retained = retained + (retained * gathersPerStep).rounded(.up) + 1
+    counts.retained = retained + (retained * gathersPerStep).rounded(.up) * (1 + gatheredState) + 1
     counts.retained += rounded * Double(protocolConfiguration.retainedIncrements)
     if protocolConfiguration.hasFewServers { counts.retained += Double(Checkpoint.kept) }
     counts.transientPerStep =
       workers * travelling + results + rounded + remembered + gathersPerStep * (gathered + 1 + remembered)
-    counts.retainedPerStep = 1 + rounded + gathersPerStep
+    // A gather with optimizer state joins two vectors, has a result of twice the length, and copies both halves.
+    counts.transientPerStep += 5 * gatheredState * gathersPerStep
+    counts.retainedPerStep = 1 + rounded + gathersPerStep * (1 + gatheredState)
     return counts
   }
 
@@ -170,7 +177,7 @@ extension Topology {
     let inputs = agreeing ? quorums.nodeIDs.count * steps : 0
     // Increments wait in a queue and in a chain, which has a base.
     let increments = rounded > 0 ? 1 + 2 * rounded * Double(retained + Precision.int4.vectorsPerModel) : 0
-    return Double(vectorBytes)
+    return Double(4 * protocolConfiguration.length(of: role == .server ? .gatherModel : .model))
       * (Double(peers * (2 + queued + 2 * (2 * retained + 1)) + inputs) + Double(peers) * increments)
   }
 }

@@ -61,14 +61,14 @@ struct CustomAttack: Sendable {
 
     func rewrite(_ action: Action) -> [Action] {
       guard case .send(.vector(let kind, let step, let vector), let receivers) = action else { return [action] }
-      let statistics = attack.setting.configuration.statistics
-      let model = vector.dropLast(statistics)
+      let rest = attack.setting.configuration.length(of: kind) - attack.setting.configuration.trained.count
+      let model = vector.dropLast(rest)
       let groups = attack.equivocates ? receivers.map { [$0] } : [receivers]
       return groups.map { group in
         let forged = attack.result(
           knowing: StepObservation(step: step, samples: [model], model: model), for: attack.equivocates ? group[0] : nil
         )
-        return .send(.vector(kind, step: step, forged.joined(withLast: statistics, of: vector)), to: group)
+        return .send(.vector(kind, step: step, forged.joined(withLast: rest, of: vector)), to: group)
       }
     }
   }

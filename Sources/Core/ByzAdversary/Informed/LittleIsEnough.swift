@@ -69,7 +69,9 @@ struct LittleIsEnoughOnModels: VectorFault {
 
   mutating func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector {
     if kind == .gatherModel { learn(vector, of: node, step: step) }
-    let samples = models.sorted { $0.key < $1.key }.map(\.value).filter { $0.count == vector.count }
+    // In a gather, optimizer state may follow the model.
+    let gathered = models.sorted { $0.key < $1.key }.map(\.value).filter { $0.count >= vector.count }
+    let samples = gathered.map { $0.part(0..<vector.count) }
     guard samples.count > 1 else { return vector }
     return vector.adding(-deviations, times: LittleIsEnough.moments(of: samples).deviation)
   }

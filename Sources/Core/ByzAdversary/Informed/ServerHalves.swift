@@ -58,10 +58,11 @@ struct ServerHalves: Sendable {
     -> [Action]
   {
     guard case .send(.vector(let kind, let step, let model), let receivers) = action else { return [action] }
-    let statistics = setting.configuration.statistics
+    // Statistics and optimizer state stay true.
+    let rest = setting.configuration.length(of: kind) - setting.configuration.trained.count
     func send(against signs: Vector, to receivers: [NodeID]) -> [Action] {
       if receivers.isEmpty { return [] }
-      let shifted = model.dropLast(statistics).adding(-Self.far, times: signs).joined(withLast: statistics, of: model)
+      let shifted = model.dropLast(rest).adding(-Self.far, times: signs).joined(withLast: rest, of: model)
       return [.send(.vector(kind, step: step, shifted), to: receivers)]
     }
     return send(against: signs, to: receivers.filter { !opposed.contains($0) })

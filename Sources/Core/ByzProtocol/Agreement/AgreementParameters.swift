@@ -74,8 +74,9 @@ extension ProtocolConfiguration {
     return max(parameters(of: quorums.workers).maxBytes, gatherParameters(comparingMemory: true).maxBytes)
   }
 
+  /// The time for `count` vectors that are as long as those of a gather, which may include optimizer state.
   func milliseconds(ofVectors count: Int, atBytesPerSecond speed: Double) -> Int {
-    Int(1000 * 4 * Double(dimension) * Double(count) / speed)
+    Int(1000 * 4 * Double(length(of: .gatherModel)) * Double(count) / speed)
   }
 
   /// Nil if the run has no such instance.

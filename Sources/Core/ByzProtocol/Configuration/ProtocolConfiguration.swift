@@ -90,7 +90,14 @@ package struct ProtocolConfiguration: Sendable {
   }
 
   /// The number of elements of a vector of `kind`.
-  package func length(of kind: VectorKind) -> Int { kind == .momentum && isWeighted ? dimension + 1 : dimension }
+  package func length(of kind: VectorKind) -> Int {
+    if kind == .gatherModel { return dimension + gatheredStateCount }
+    return kind == .momentum && isWeighted ? dimension + 1 : dimension
+  }
+
+  /// How many elements of optimizer state follow the model in a gather's vector. Servers that agree on inputs append
+  /// their momentum, so that a gather repairs that of a restarted server.
+  package var gatheredStateCount: Int { agreesOnInputs && training.momentum?.location == .server ? trained.count : 0 }
 
   /// Where the trained parameters are in any vector.
   package var trained: Range<Int> { 0..<dimension - statistics }

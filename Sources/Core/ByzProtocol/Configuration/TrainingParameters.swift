@@ -21,7 +21,7 @@ package struct LearningRate: Hashable, Sendable {
 /// How gradients accumulate over steps. The momentum m is zero before the first step.
 ///
 /// The papers on robust aggregation prove their guarantees for momentum at the workers, which reduces the variance of
-/// the rule's inputs. Momentum at the server exists for comparison.
+/// the rule's inputs. Momentum at the server is the outer optimizer of FedAvgM and DiLoCo.
 package struct Momentum: Hashable, Sendable {
   package enum Form: String, CaseIterable, Sendable {
     /// m <- beta m + (1 - beta) g; m is used (RESAM: Farhadkhani et al., ICML 2022, algorithm 1).
@@ -264,7 +264,7 @@ extension FieldDeclaration<TrainingParameters> {
       "Workers send a moving average m of their gradients g, which has less noise for attackers to hide in. "
         + "With the `coefficient` b, the form `dampened` computes `m = b m + (1 - b) g`, and `classical` computes "
         + "`m = b m + g`. `nesterov` does the latter, but uses `g + b m`. `at: server` averages only after the "
-        + "aggregation, for comparison. `at: none` turns momentum off, which is the default for programs with their "
+        + "aggregation, as FedAvgM does. `at: none` turns momentum off, which is the default for programs with their "
         + "own optimizer.",
       schema: .mapping([
         "coefficient": .number(in: .belowOne), "form": .choice(of: Momentum.Form.allCases.map(\.rawValue)),

@@ -83,6 +83,22 @@ extension ServerMachine {
 
   // MARK: - Gather
 
+  /// The server's vector for a gather: the `updated` model, followed by the optimizer's state if gathers include that.
+  func appendingOptimizerState(to updated: Vector) -> Vector {
+    guard configuration.gatheredStateCount > 0, let state = recursion.state else { return updated }
+    return updated.joined(with: state)
+  }
+
+  /// Continues with the optimizer's state in the `result` of a gather, if there is any, and returns the model in it.
+  ///
+  /// Both are copies. A part would keep all of `result` alive, and could not move to a disk.
+  mutating func takeOptimizerState(from result: Vector) -> Vector {
+    guard configuration.gatheredStateCount > 0 else { return result }
+    let state = result.decoding(configuration.dimension..<result.count)
+    recursion = MomentumRecursion(configuration.training, at: .server, state: state)
+    return result.decoding(0..<configuration.dimension)
+  }
+
   /// Sends the server's `own` model to the other servers, and starts waiting for theirs. Servers that agree on inputs
   /// normally have equal models, so they send only the hash.
   mutating func exchange(_ own: Vector) -> [Action] {
@@ -91,7 +107,7 @@ extension ServerMachine {
     service.gatherModels.keep(own, of: step)
     let waiting = inputs.begin(step, gathering: own, at: now)
     var sending = [Action.send(.vector(.gatherModel, step: step, own), to: others)]
-    let remembered = memoryVectors
+    let remembered = ruleMemory.vectors
     guard let memory = inputs.agreement?.announce(memory: remembered, at: now) else { return sending + waiting }
     if !configuration.sendsWholeModels {
       let hash = Message.hash(.gatherModel, step: step, own.hash)
@@ -115,12 +131,9 @@ extension ServerMachine {
   /// not simply the learning rate times the aggregate.
   func gatherMove(from own: Vector, to median: Vector) -> GatherMove? {
     guard configuration.training.momentum?.location != .server else { return nil }
-    let statistics = configuration.statistics
-    return GatherMove(
-      from: own.dropLast(statistics), to: median.dropLast(statistics), rate: configuration.training.rate(at: step))
+    let trained = configuration.trained
+    return GatherMove(from: own.part(trained), to: median.part(trained), rate: configuration.training.rate(at: step))
   }
-
-  private var memoryVectors: [Vector] { ruleMemory.vectors + [recursion.state].compactMap(\.self) }
 
   /// Clears the rule's memory if the agreed hashes of the servers' memories show that honest ones differ.
   ///
@@ -131,9 +144,8 @@ extension ServerMachine {
     let common = filled.map { one in filled.count { $0 == one } }.max() ?? 0
     let isStrict = configuration.isFirstGather(after: step, in: configuration.strictMemoryCheckEvery)
     let differ = isStrict ? common < memories.count : filled.count - common > configuration.quorums.servers.byzantine
-    guard differ, !memoryVectors.isEmpty else { return [] }
+    guard differ, !ruleMemory.vectors.isEmpty else { return [] }
     ruleMemory = RuleMemory()
-    recursion = MomentumRecursion(configuration.training, at: .server)
     return [.report(.inputs(step: step, .clearedMemory))]
   }
 

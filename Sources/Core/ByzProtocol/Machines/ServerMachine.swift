@@ -17,7 +17,7 @@ package struct ServerMachine: TrainingMachine {
     case resuming
     /// Scatter: waits for momentums of `step`.
     case collecting
-    /// Gather: the update of `step` gave `own`; waits for the other servers' models.
+    /// Gather: the update of `step` gave `own`, with any optimizer state; waits for the other servers' models.
     case gathering(own: Vector)
     /// The last step is reached, or too many peers have left. Others may still need this server's vectors.
     case lingering
@@ -48,7 +48,8 @@ package struct ServerMachine: TrainingMachine {
   var aggregated: (contributors: [NodeID], selected: [NodeID], sample: AggregationSample?)?
   /// The state that the aggregation rule carries from step to step.
   package internal(set) var ruleMemory: RuleMemory
-  /// The moving average of the aggregates, if the run applies momentum at the server. Gathers do not synchronize it.
+  /// The moving average of the aggregates, if the run applies momentum at the server. Where servers agree on inputs,
+  /// gathers include it.
   var recursion: MomentumRecursion
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
   var recentCheckpoints: [Checkpoint] = []
@@ -158,10 +159,11 @@ package struct ServerMachine: TrainingMachine {
       return [.diverge(step: step)]
     }
     let notices = resumption.takeWarning(atUpdateOf: step) + reportIfFewMomentums(momentums)
-    return notices + (configuration.gathers(after: step) ? gather(updated) : completeStep(with: updated))
+    guard configuration.gathers(after: step) else { return notices + completeStep(with: updated) }
+    return notices + gather(appendingOptimizerState(to: updated))
   }
 
-  /// Gather: sends the updated model to the other servers, and waits for theirs.
+  /// Gather: sends the updated model and any optimizer state to the other servers, and waits for theirs.
   mutating func gather(_ updated: Vector) -> [Action] {
     let own = configuration.resources.sharedModel(updated).spilled
     phase = .gathering(own: own)
@@ -179,6 +181,7 @@ package struct ServerMachine: TrainingMachine {
       finalMajority(of: models) ?? widenedMedian(of: models, tolerating: f, threads: configuration.resources.threads())
     inputs.finish(with: servers, at: now)
     ruleMemory.noteGather(gatherMove(from: own, to: median))
-    return clearMemory(ifNeededBy: gathered.memories) + completeStep(with: median, gatheredFrom: servers)
+    let result = takeOptimizerState(from: median)
+    return clearMemory(ifNeededBy: gathered.memories) + completeStep(with: result, gatheredFrom: servers)
   }
 }

@@ -111,7 +111,7 @@ extension Simulation {
     _ topology: Topology, _ network: SimulatedNetwork, _ configuration: ProtocolConfiguration
   ) -> EquivocationChecker? {
     guard topology.areVectorsSigned, topology.schedule.deliversSoon else { return nil }
-    let transit = 3 * network.maxDelay(bytes: 4 * configuration.dimension, vectors: 0)
+    let transit = 3 * network.maxDelay(bytes: 4 * configuration.length(of: .gatherModel), vectors: 0)
     return EquivocationChecker(configuration, transit: VirtualTime(milliseconds: transit))
   }
 
@@ -129,7 +129,7 @@ extension Simulation {
     let settings = configuration.settings
     let vectors = 4 * configuration.settings.retainedSteps * configuration.quorums.nodeIDs.count
     let retryPause = Double(configuration.hooks.maxRetryFactor * settings.retryMilliseconds)
-    let round = network.maxDelay(bytes: 4 * configuration.dimension, vectors: vectors) + retryPause
+    let round = network.maxDelay(bytes: 4 * configuration.length(of: .gatherModel), vectors: vectors) + retryPause
     // A planned failure may have delayed the quorum. A synchronous run waits for Delta several times in a step.
     // The grace period of a gather adds an eighth.
     let longestGrace = Int(1.25 * (1 + settings.graceShare) * (40 * round + 1000 * planEnd.seconds))

@@ -49,7 +49,7 @@ package final class LinkHost {
   private var maxMemory: Int {
     // A few bursts from and to each peer may be queued or partly received.
     let messages = 4 * (codec.maxBurst + 2) * (codec.configuration.quorums.nodeIDs.count - 1)
-    let vectorBytes = VectorStore.takes(4 * codec.dimension) ? Pieces.maxWholeBytes : 4 * codec.dimension
+    let vectorBytes = VectorStore.takes(4 * codec.dimension) ? Pieces.maxWholeBytes : 4 * codec.gatherLength
     let pieces = codec.usesPieces ? 4 * Pieces.window * codec.configuration.quorums.nodeIDs.count : 0
     return (256 << 20) + messages * max(codec.maxFrameBytes, vectorBytes) + pieces * Pieces.length
   }

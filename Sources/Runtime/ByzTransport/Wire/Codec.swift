@@ -27,7 +27,7 @@ package struct Codec: Sendable {
   /// The largest frame of an honest peer, in bytes.
   package var maxFrameBytes: Int {
     max(
-      WireFormat.maxFrameBytes(dimension: configuration.dimension), areVectorsSigned ? maxStatementsBytes : 0,
+      WireFormat.maxFrameBytes(dimension: gatherLength), areVectorsSigned ? maxStatementsBytes : 0,
       configuration.maxAgreementMessageBytes, usesPieces ? 0 : configuration.momentumBytes)
   }
 
@@ -45,14 +45,19 @@ package struct Codec: Sendable {
       + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
   }
 
-  /// Whether vectors travel in `Pieces`.
-  var usesPieces: Bool { Pieces.areUsed(for: dimension) }
+  /// The number of elements of a gather's vector, the longest that a server makes.
+  var gatherLength: Int { configuration.length(of: .gatherModel) }
+
+  /// Whether vectors travel in `Pieces`. If any does, all do.
+  var usesPieces: Bool { Pieces.areUsed(for: gatherLength) }
 
   /// The possible sizes of a vector on a link, in bytes.
-  var vectorByteCounts: [Int] { [4 * dimension, configuration.momentumBytes, configuration.incrementBytes] }
+  var vectorByteCounts: [Int] {
+    [4 * dimension, 4 * gatherLength, configuration.momentumBytes, configuration.incrementBytes]
+  }
 
   /// How long a busy host may take to copy, write or hash a vector: at 10 MB/s.
-  var handlingTime: Duration { .seconds(4 * Double(dimension) / 10e6) }
+  var handlingTime: Duration { .seconds(4 * Double(gatherLength) / 10e6) }
 
   /// Whether vectors are signed.
   package var areVectorsSigned: Bool { configuration.areVectorsSigned }
