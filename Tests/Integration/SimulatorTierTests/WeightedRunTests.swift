@@ -1,4 +1,5 @@
 import ByzAggregation
+import ByzNumerics
 import ByzProtocol
 import ByzTopology
 import TestSupport
@@ -31,5 +32,66 @@ import Testing
       if case .reported(.updated(_, _, _, let selected, _)) = event.what { counts.insert(selected.count) }
     }
     #expect(counts == [4])
+  }
+}
+
+/// With `fedavg` and momentum at the servers, a faulty server does not change the global model.
+@Suite(.slow) struct ServerMomentumTests {
+  private static let steps = 30
+  private static let gatherEvery = 3
+  private static let text = """
+    model: {analytic: quadratic, dimension: 130, noise: 1}
+    training:
+      steps: \(steps)
+      gather_every: \(gatherEvery)
+      aggregation: fedavg
+      learning_rate: 0.005
+      momentum: {at: server, form: nesterov, coefficient: 0.9}
+    servers: {count: 4, byzantine: 1}
+    workers: {count: 4, byzantine: 0}
+    quorum: {start_grace_ms: 500}
+    simulation: {gradient_ms: 1000, delay_ms: {from: 5, to: 20}}
+    """
+
+  /// The models that the honest servers compute, by step.
+  private func models(set assignments: [String], faults: [String] = []) throws -> [Int: [Vector]] {
+    let topology = try Topology(yaml: Self.text, file: "run.yaml", overriding: assignments, faults: faults)
+    var models: [Int: [Vector]] = [:]
+    let result = Swarm.run(topology) { event in
+      guard topology.faults[event.node] == nil else { return }
+      if case .reported(.updated(let step, let model, _, _, _)) = event.what {
+        models[step, default: []].append(model)
+      }
+    }
+    #expect(result.violations == [])
+    return models
+  }
+
+  /// The steps of which `models` has none, or another one than `expected`.
+  private func differingSteps(of models: [Int: [Vector]], from expected: [Int: [Vector]]) -> [Int] {
+    (1...Self.steps).filter { step in
+      guard let found = models[step], let wanted = expected[step]?.first else { return true }
+      return found.contains { $0 != wanted }
+    }
+  }
+
+  @Test(arguments: [Precision.float32, .int8], ["crash:step=2", "reversed", "false-votes", "split-growth"])
+  func aFaultyServerChangesNoModel(precision: Precision, fault: String) throws {
+    let assignments = ["training.precision=\(precision)"]
+    let expected = try models(set: assignments)
+    let attacked = try models(set: assignments, faults: ["server-3=\(fault)"])
+    let differing = differingSteps(of: attacked, from: expected)
+    #expect(differing == [])
+  }
+
+  /// If the first server kept its stale momentum, the second restart would be one fault too many.
+  @Test func oneGatherRepairsARestartedServer() throws {
+    let first = "{node: server-0, at_ms: 6500, after_ms: 2000, disk: true}"
+    let second = "{node: server-1, at_ms: 18500, after_ms: 2000, disk: false}"
+    let expected = try models(set: [])
+    let restarted = try models(set: ["simulation.restarts=[\(first), \(second)]"])
+    let differing = differingSteps(of: restarted, from: expected)
+    #expect(differing.count <= 2 * (Self.gatherEvery - 1), "\(differing)")
+    #expect(!differing.contains(Self.steps))
   }
 }

@@ -80,6 +80,18 @@ import Testing
     #expect(server.received.isEmpty)
   }
 
+  /// The model alone would fit into one frame.
+  @Test func aGatherWithTheServersMomentumTravelsInPieces() {
+    var training = TrainingParameters()
+    training.momentum = Momentum(coefficient: 0.9, form: .nesterov, at: .server)
+    let configuration = ProtocolConfiguration(
+      quorums: Quorums(servers: (5, 1), workers: (4, 1)), training: training, settings: ProtocolSettings(kind: .agreed),
+      rule: MinimumDiameterAveraging(), dimension: 200_000)
+    let codec = Codec(node: .server(0), digest: Array(0..<32), configuration: configuration)
+    #expect(codec.usesPieces)
+    #expect(Set(codec.vectorByteCounts) == [800_000, 1_600_000])
+  }
+
   @Test func changingSizesCauseOneAllocationASecond() {
     var assembly = Assembly(of: [6, 11], pieceLength: 4)
     let start = ContinuousClock.now

@@ -84,6 +84,26 @@ import Testing
     #expect(frame == (servers == 4 ? .message(message, claimed: .server(2)) : nil))
   }
 
+  @Test func theVectorOfAGatherIncludesTheServersMomentum() throws {
+    var training = configuration.training
+    training.momentum = Momentum(coefficient: 0.9, form: .nesterov, at: .server)
+    let run = ProtocolConfiguration(
+      quorums: configuration.quorums, training: training, settings: ProtocolSettings(kind: .agreed),
+      rule: configuration.rule, dimension: 100_000, statistics: 10)
+    let codec = Codec(node: .server(1), digest: digest, configuration: run)
+    func isDecoded(_ kind: VectorKind, count: Int) -> Bool {
+      let vector = Vector(repeating: 1, count: count)
+      let message = Message.vector(kind, step: 9, vector)
+      let owner = Frames([FrameMemory(codec.header(of: message)), FrameMemory(bytes(of: vector))])
+      let frame = try? codec.decode(owner.memories.map(\.bytes), owner: owner)
+      return frame == Frame.message(message, claimed: .server(1))
+    }
+    #expect(isDecoded(.gatherModel, count: 199_990))
+    #expect(!isDecoded(.gatherModel, count: 100_000))
+    #expect(isDecoded(.model, count: 100_000))
+    #expect(codec.maxFrameBytes == 799_960)
+  }
+
   @Test func helloLayout() throws {
     let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 14, 0, 33, 1, 2, 0, 0, 0]
     #expect(codec(.worker(2)).hello == start + [UInt8](repeating: 0, count: 20) + digest)
