@@ -1,4 +1,5 @@
 import ByzAdversary
+import ByzAggregation
 import ByzProtocol
 import ByzSimulation
 import ByzText
@@ -25,6 +26,7 @@ extension Swarm {
     own.drawPrecision(of: &topology, from: precisions)
     guard topology.agreesOnInputs else { return topology }
     draw.placeWorkersAtServers(in: &topology)
+    draw.drawOptimizer(of: &topology)
     let hostile = topology.schedule
     let kind = own.integer(0...9)
     if kind < 8 { own.makeTimely(&topology, hasFailures: kind >= 6) }
@@ -58,6 +60,13 @@ extension Draw {
     for worker in topology.quorums.workerIDs where draw.happens(0.8) {
       topology.nodes[worker]?.site = "site-\(draw.pick(servers).index)"
     }
+  }
+
+  /// Puts the momentum at the servers in a quarter of the scenarios. Without Byzantine workers, half use `fedavg`.
+  fileprivate func drawOptimizer(of topology: inout Topology) {
+    var draw = stream(.optimizer)
+    if draw.happens(0.25) { topology.training.momentum = Momentum(coefficient: 0.9, form: .dampened, at: .server) }
+    if topology.quorums.workers.byzantine == 0, draw.happens(0.5) { topology.rule = FederatedAveraging() }
   }
 
   mutating func drawPrecision(of topology: inout Topology, from precisions: [Precision]) {
