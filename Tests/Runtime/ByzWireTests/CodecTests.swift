@@ -94,9 +94,10 @@ import Testing
     func isDecoded(_ kind: VectorKind, count: Int) -> Bool {
       let vector = Vector(repeating: 1, count: count)
       let message = Message.vector(kind, step: 9, vector)
-      let owner = Frames([FrameMemory(codec.header(of: message)), FrameMemory(bytes(of: vector))])
+      let header = codec.with(node: .server(2)).header(of: message)
+      let owner = Frames([FrameMemory(header), FrameMemory(bytes(of: vector))])
       let frame = try? codec.decode(owner.memories.map(\.bytes), owner: owner)
-      return frame == Frame.message(message, claimed: .server(1))
+      return frame == Frame.message(message, claimed: .server(2))
     }
     #expect(isDecoded(.gatherModel, count: 199_990))
     #expect(!isDecoded(.gatherModel, count: 100_000))
