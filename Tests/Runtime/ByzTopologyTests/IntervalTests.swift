@@ -27,6 +27,11 @@ import Testing
     #expect(try intervals(of: topology("training.steps=\(steps)")) == expected)
   }
 
+  @Test(arguments: [(10, 10), (200, 40), (500, 100), (999, 100), (2_000, 400), (100_000, 1_000)])
+  func memoriesAreComparedStrictlyInEachFifthOfARun(steps: Int, expected: Int) throws {
+    #expect(try topology("training.steps=\(steps)").protocolConfiguration.strictMemoryCheckEvery == expected)
+  }
+
   @Test func aResumedRunGetsThoseOfItsNewLength() throws {
     let short = try topology("training.steps=10", "training.evaluate_every=5")
     let longer = try Examples.read(short.yaml, set: short.continuedFields + ["training.steps=600"])

@@ -99,8 +99,12 @@ extension ProtocolConfiguration {
       quorum: senders.quorum, maxFetched: max(1, senders.byzantine), comparesMemory: comparesMemory)
   }
 
-  /// The number of steps after which even the memory of a single honest server is repaired.
-  package var strictMemoryCheckEvery: Int { 10 * settings.memoryCheckEvery }
+  /// The number of steps after which even the memory of a single honest server is repaired: that of ten comparisons,
+  /// or of as many as fit into a fifth of the run. In a run of fewer than 50 steps, they must fit into ten steps.
+  package var strictMemoryCheckEvery: Int {
+    let fitting = max(10, training.steps / 5) / settings.memoryCheckEvery
+    return min(10, max(1, fitting)) * settings.memoryCheckEvery
+  }
 
   /// Whether the gather after `step` is the first since the number of updates reached a multiple of `period`. That at
   /// the end of the run does not count.

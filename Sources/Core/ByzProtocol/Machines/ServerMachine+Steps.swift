@@ -138,7 +138,7 @@ extension ServerMachine {
   /// Clears the rule's memory if the agreed hashes of the servers' memories show that honest ones differ.
   ///
   /// Clearing costs accuracy, so it normally takes more than f_ps deviating hashes, which attackers alone cannot
-  /// supply. In every tenth comparison, one deviating or missing hash is enough. That repairs a single honest server.
+  /// supply. In a strict comparison, one deviating or missing hash is enough. That repairs a single honest server.
   mutating func clearMemory(ifNeededBy memories: HashVector) -> [Action] {
     let filled = memories.filter(\.isHash)
     let common = filled.map { one in filled.count { $0 == one } }.max() ?? 0
