@@ -20,7 +20,7 @@ jobs:
           - scripts/test python
           - scripts/test commands
           - BYZSGD_STOPS=50 scripts/test commands --filter eachStopLeavesAModel
-          - BYZSGD_ENDINGS=50 scripts/test commands --filter eachEndingIsCompleted
+          - BYZSGD_ENDINGS=50 scripts/test commands --filter eachEndingIs
           - scripts/test guides
           - scripts/test integrations
           - scripts/test integrations --bounds

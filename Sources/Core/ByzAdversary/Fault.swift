@@ -60,8 +60,8 @@ extension Action {
       step
     case .report(.inputs(let step, _)): step
     case .save(let checkpoint): checkpoint.step
-    case .schedule, .notify, .warn, .persistGenerations, .enter, .persistSigningLimit, .persistStatement, .convict,
-      .reject, .finish, .crash:
+    case .schedule, .notify, .warn, .persistGenerations, .enter, .persistSigningLimit, .persistStatement,
+      .persistResult, .convict, .reject, .finish, .crash:
       nil
     }
   }

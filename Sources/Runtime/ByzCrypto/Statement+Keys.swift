@@ -32,6 +32,7 @@ extension VectorKind {
     case .momentum: "momentum"
     case .gatherModel: "gather"
     case .checkpoint: "checkpoint"
+    case .finalModel: "final model"
     }
   }
 }

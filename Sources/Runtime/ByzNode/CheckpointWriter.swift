@@ -16,7 +16,7 @@ final class CheckpointWriter: Sendable {
   private let saved: @Sendable (Checkpoint) -> Void
   private let pendingCount = Atomic(0)
   private let failure = Mutex<String?>(nil)
-  private let lastStep = Atomic(-1)
+  private let isFinalModelWritten = Atomic(false)
 
   /// - Parameter saved: gets each checkpoint once it is on the disk, on the writer's thread.
   init(
@@ -62,9 +62,11 @@ final class CheckpointWriter: Sendable {
   }
 
   private func write(_ checkpoint: Checkpoint) {
+    let isFinal = checkpoint.step == topology.training.steps && checkpoint.model != nil
     do {
+      if isFinal { isFinalModelWritten.store(false, ordering: .relaxed) }
       try directory.write(checkpoint, of: node, in: topology)
-      lastStep.store(checkpoint.step, ordering: .relaxed)
+      if isFinal { isFinalModelWritten.store(true, ordering: .relaxed) }
       saved(checkpoint)
       if failure.withLock({ $0.take() }) != nil { logger.info("checkpoints can be written again") }
     } catch {
@@ -77,10 +79,8 @@ final class CheckpointWriter: Sendable {
   /// Why the last checkpoint could not be written; nil if it could.
   var writeFailure: String? { failure.withLock { $0 } }
 
-  /// Whether the last write was of `step`, and has succeeded.
-  func hasJustWritten(_ step: Int) -> Bool {
-    writeFailure == nil && lastStep.load(ordering: .relaxed) == step
-  }
+  /// Whether the newest final model has been written.
+  var hasFinalModel: Bool { isFinalModelWritten.load(ordering: .relaxed) }
 
   /// Waits until the checkpoint that is being written is complete.
   func end() { thread.end() }

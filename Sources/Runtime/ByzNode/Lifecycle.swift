@@ -4,11 +4,11 @@ import ByzSystem
 /// Whether a node still runs, and how it ends. The first reason to end counts, with the exceptions below.
 enum Lifecycle {
   case running
-  /// The node has its final model, and evaluates it.
+  /// The node has its result, and evaluates it.
   case finishing
   /// The node has written its result, and serves peers that are late.
   case serving
-  /// The node or its peers have left before the last step. It serves the others, and will then end like this.
+  /// The node has no result, and will end like this. If it or its peers have left, it first serves the others.
   case departing(Conclusion)
   case ended(Conclusion)
 
@@ -25,7 +25,7 @@ enum Lifecycle {
   /// Whether the machine still gets events.
   var isActive: Bool { conclusion == nil }
 
-  var hasFinalModel: Bool {
+  var hasResult: Bool {
     switch self {
     case .finishing, .serving: true
     case .running, .departing, .ended: false
@@ -34,7 +34,7 @@ enum Lifecycle {
 
   var hasCompleted: Bool { conclusion?.outcome == .completed }
 
-  var hasEndedOrderly: Bool { [.completed, .left, .stopped].contains(conclusion?.outcome) }
+  var hasEndedOrderly: Bool { [.completed, .uncertified, .left, .stopped].contains(conclusion?.outcome) }
 
   /// Whether the node ends, or has ended, because too many peers have left.
   var isStopped: Bool {
@@ -52,7 +52,7 @@ enum Lifecycle {
     if isActive { self = .departing(conclusion) } else if isStopped { self = .ended(conclusion) }
   }
 
-  /// In a new generation, a node that was departing or had its final model takes part again.
+  /// In a new generation, a node that was departing takes part again.
   mutating func enterGeneration() { if isActive { self = .running } }
 
   /// Ends a running node with `outcome`, and a departing one as it has planned.
@@ -64,7 +64,7 @@ enum Lifecycle {
     }
   }
 
-  mutating func noteFinalModel() { if case .running = self { self = .finishing } }
+  mutating func noteResult() { if isActive, !hasResult { self = .finishing } }
 
   /// A worker that has completed all steps can still fail in its last validation, or after its program's loop. A later
   /// failure only ends its service.

@@ -42,16 +42,17 @@ extension Node {
       note(report)
     case .notify(let notice):
       handle(notice)
-    case .save(let checkpoint) where id.role == .server && checkpoint.step == topology.training.steps:
-      checkpoints.saveAndWait([checkpoint])
+    case .save(let checkpoint) where checkpoint.model != nil && checkpoint.step == topology.training.steps:
+      // A worker's final model has a file of its own, without the momentum.
+      let momentum = id.role == .worker ? [Checkpoint(step: checkpoint.step, momentum: checkpoint.momentum)] : []
+      checkpoints.saveAndWait([checkpoint] + momentum)
     case .save(let checkpoint):
       checkpoints.save(checkpoint)
     case .warn(let warning):
       logger.warning("\(warning)")
+      if case .otherCertificate = warning { record.note(warnings: ["\(warning)"]) }
     case .persistGenerations(let state):
-      // If the final model could not be written, its file may still have that of a run with other settings.
-      let hasCompleted = state.hasCompleted && checkpoints.hasJustWritten(topology.training.steps)
-      updateRestartRecord { try $0.persistGenerations(state.generations, hasCompleted: hasCompleted) }
+      updateRestartRecord { try $0.persistGenerations(state.generations) }
       note(departures: state.departures)
     case .enter(let generation, let retained, let claimants):
       try enter(generation, saving: retained, claimants: claimants)
@@ -60,7 +61,12 @@ extension Node {
     case .forward(let message, let signed, let receivers):
       try links.send(message, signed, to: receivers)
     case .persistStatement(let signed) where signed.statement.isOfFinalModel:
-      keep(finalSignature: signed)
+      updateRestartRecord {
+        try $0.note(signing: SigningPosition(generation: generation, step: topology.training.steps))
+      }
+      keep(signatures: [signed])
+    case .persistResult(let certificate):
+      persistResult(with: certificate)
     case .persistStatement(let statement):
       updateRestartRecord { try $0.persistStatement(statement) }
     case .convict(let evidence):
@@ -70,8 +76,6 @@ extension Node {
     case .diverge(let step):
       lifecycle.fail(NodeOutcome.divergence(of: id.role, at: step), as: .diverged, status: ExitStatus.unrecoverable)
     case .finish:
-      // The node may have completed the run in an earlier generation.
-      if case .running = lifecycle { record.noteFinalModel() }
       lifecycle.finish(.completed)
     case .crash:
       logger.info("\(id) crashes: its fault says so")
@@ -114,12 +118,18 @@ extension Node {
     }
   }
 
-  private func keep(finalSignature signed: SignedStatement) {
-    do {
-      try directory.add(signed, toSignaturesOf: id, in: topology)
-    } catch {
-      logger.warning("\(error); a model that is exported here may lack the signature of \(signed.statement.author)")
+  private func keep(signatures: [SignedStatement]) {
+    do { try directory.add(signatures, toSignaturesOf: id, in: topology) } catch {
+      logger.warning("\(error); a model that is exported here may lack its certificate")
     }
+  }
+
+  private func persistResult(with certificate: [SignedStatement]) {
+    watchdog.isFinishing = true
+    lifecycle.noteResult()
+    guard certificate.isEmpty else { return keep(signatures: certificate) }
+    // If the final model could not be written, its file may still have that of a run with other settings.
+    if checkpoints.hasFinalModel { updateRestartRecord { try $0.persistCompletion() } }
   }
 
   func note(_ evidence: Evidence) {
@@ -146,34 +156,24 @@ extension Node {
     switch notice {
     case .finalModel(let parameters, _):
       record.noteFinalModel()
-      watchdog.isFinishing = true
-      save(finalModel: parameters)
       gradients?.finish(with: parameters, in: generation)
       gradients?.awaitProgram()
-      lifecycle.noteFinalModel()
+    case .uncertified:
+      lifecycle.depart(.uncertified, "\(notice)")
     case .stalled:
       checkpoints.saveAll(machine.checkpoints)
       logger.warning("\(notice); step \(record.step) is saved, and this server keeps serving")
-    case .left:
-      watchdog.isFinishing = true
-      lifecycle.depart(.left, "\(notice)")
-      logger.notice("\(notice)")
-    case .stopped:
-      watchdog.isFinishing = true
-      lifecycle.depart(.stopped, "\(notice)")
-      logger.notice("stops at step \(record.step): \(notice)")
+    case .left: depart(.left, after: notice, logging: "\(notice)")
+    case .stopped: depart(.stopped, after: notice, logging: "stops at step \(record.step): \(notice)")
     }
   }
 
-  /// Writes on the thread of the gradients, which is idle now, so that the worker keeps serving its peers.
-  private func save(finalModel: Vector) {
-    gradients?.thread.perform { [id, topology, directory, logger, mailbox] _ in
-      do { try directory.write(finalModel: finalModel, of: id, in: topology) } catch {
-        let reason = "\(error); \(id) ends without a file of the final model"
-        // A site may have no other copy. The directory of a whole run has those of the servers.
-        if directory.site == nil { logger.warning("\(reason)") } else { mailbox.post(.failed(reason)) }
-      }
-    }
+  private func depart(_ outcome: Outcome, after notice: Notice, logging message: String) {
+    watchdog.isFinishing = true
+    // The node may be killed while it serves its peers.
+    if lifecycle.isActive { checkpoints.saveAll(machine.checkpoints) }
+    lifecycle.depart(outcome, "\(notice)")
+    logger.notice("\(message)")
   }
 
   var cpuTime: CPUTime {
@@ -191,8 +191,6 @@ extension Node {
     log.note(report, at: record.step, lacksPeers: !watchdog.unconnectedPeers.isEmpty)
     switch report {
     case .updated(let step, let model, _, _, _), .resumed(let step, let model), .adopted(let step, let model, _):
-      watchdog.isFinishing = step == topology.training.steps
-      if watchdog.isFinishing { lifecycle.noteFinalModel() }
       if let initial = record.takeInitialModel() { evaluations?.request(initial: initial) }
       if topology.training.evaluates(after: step) { evaluations?.request(step: step, model) }
     case .inputs(_, .lacksWitnesses(let servers)):

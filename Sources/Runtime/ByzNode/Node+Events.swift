@@ -102,7 +102,7 @@ extension Node {
       record.note(detailsOf: sample)
     case .spent(let step, let epsilon):
       record.note(epsilon: epsilon, step: step)
-    case .interrupted where lifecycle.hasFinalModel && !directory.lacksCertificate(in: topology):
+    case .interrupted where lifecycle.hasResult:
       lifecycle.finish(.completed)
     case .interrupted:
       lifecycle.finish(.interrupted, "stopped by a signal at step \(record.reachedStep)")

@@ -110,7 +110,7 @@ package final class Node {
     links = try Self.openLinks(of: id, in: topology, secretKey, store: stores?.links, directory: directory)
     let mailbox = Mailbox(waking: links.waker)
     self.mailbox = mailbox
-    let health = Health(checkpointBytes: topology.footprint(of: id.role).checkpoint)
+    let health = Health(checkpointBytes: topology.footprint(of: id.role).checkpoint + Double(topology.vectorBytes))
     let page = MetricsPage(health: health, mailbox: mailbox, steps: topology.training.steps)
     metricsPage = try metrics.map(page.open)
     // The models that an earlier summary describes are archived below.
@@ -137,13 +137,6 @@ package final class Node {
     var configuration = topology.protocolConfiguration
     // With fewer elements, starting a second thread takes longer than it saves.
     if configuration.dimension >= 1 << 18 { configuration.resources.threads = Processors.free }
-    if id.role == .server, found?.last?.step == topology.training.steps {
-      let plan =
-        restartRecord.previous?.hasCompleted == true
-        ? ": repeats steps if the other nodes need that, and else ends in a while"
-        : ", but not from a run with this topology digest: waits for the other nodes, and repeats the last steps"
-      logger.notice("has the model of the last step\(plan)")
-    }
     machine = try topology.machine(
       of: id, resuming: found, after: restartRecord.previous, in: configuration,
       faultPlan: topology.faultPlan, signing: signing, initialParameters: InitialModel(of: topology).parameters)
@@ -199,9 +192,8 @@ package final class Node {
     if lifecycle.isStopped { note(departures: [:]) }
     checkpoints.end()
     // The checkpoint is saved before the last evaluation, which can take long.
-    let final = machine.checkpoints.suffix(1).filter { !checkpoints.hasJustWritten($0.step) }
     try record.keep(
-      hasCompleted ? final : machine.checkpoints, hasCompleted: hasCompleted,
+      hasCompleted && checkpoints.hasFinalModel ? [] : machine.checkpoints, hasCompleted: hasCompleted,
       traffic: links.report(silentFor: .zero).counters)
     if lifecycle.hasEndedOrderly { gradients?.awaitProgram() }
     while lifecycle.hasEndedOrderly, !mailbox.isInterrupted, hasUnfinishedWork { try waitAndHandle() }
@@ -219,7 +211,7 @@ package final class Node {
   /// Writes the node's result, so that a launcher need not wait until late peers have been served.
   private func beginServing() throws {
     // Otherwise the node tries again at its end.
-    guard id.role == .worker || checkpoints.hasJustWritten(topology.training.steps) else { return }
+    guard checkpoints.hasFinalModel else { return }
     lifecycle = .serving
     (evaluations?.best ?? gradients?.best)?.write()
     let traffic = try links.report(silentFor: .zero).counters

@@ -12,7 +12,7 @@ import Foundation
 ///   nothing.
 /// - Line 4: the host's boot ID, and how far the node has really signed. It is not synced to the disk, so it is valid
 ///   until the next boot. With it, a process that is restarted continues where the last one ended.
-/// - At byte 496: the word `completed`, once a server has reached the last step.
+/// - At byte 496: the word `completed`, once the node has its result in a run without certificates.
 /// - From byte 512 on: the first statement of each other node, as in messages. Nodes that have lost their own records
 ///   request it.
 ///
@@ -112,18 +112,24 @@ package final class RestartRecord {
     writtenDepartures = departures
   }
 
-  /// Records the node's generations, and that it has completed the run, which is never withdrawn. Both are on the disk
-  /// when this returns.
-  package func persistGenerations(_ generations: GenerationRecord, hasCompleted: Bool) throws {
+  /// Records the node's generations. They are on the disk when this returns.
+  package func persistGenerations(_ generations: GenerationRecord) throws {
     try write(generations.entered, generations.ready, of: Self.promising, at: Self.promisingOffset)
-    if hasCompleted { try Self.write(Self.completed, at: Self.completedOffset, to: descriptor, path) }
-    guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
+    try synchronize()
   }
+
+  /// Records that the node has its result, which is never withdrawn. The record is on the disk when this returns.
+  package func persistCompletion() throws {
+    try Self.write(Self.completed, at: Self.completedOffset, to: descriptor, path)
+    try synchronize()
+  }
+
+  private func synchronize() throws { guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) } }
 
   /// Records that the node may sign vectors below `position`. The record is on the disk when this returns.
   package func persistSigningLimit(below position: SigningPosition) throws {
     try write(position.generation, position.step, of: Self.reserving, at: Self.reservingOffset)
-    guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
+    try synchronize()
   }
 
   /// Records that the node signs a vector of `position` now.
@@ -140,7 +146,7 @@ package final class RestartRecord {
     // An incomplete statement at the end is overwritten.
     let count = max(0, Int(status.st_size) - Self.memoryOffset) / SignedStatement.length
     try Self.write(statement.bytes, at: Self.memoryOffset + count * SignedStatement.length, to: descriptor, path)
-    guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
+    try synchronize()
   }
 
   /// The recorded first statements of other nodes.

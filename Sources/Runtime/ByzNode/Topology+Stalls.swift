@@ -59,9 +59,13 @@ extension Topology {
     let group = node.role == .worker ? quorums.servers : quorums.workers
     let purpose = node.role == .worker && step == training.steps ? " for the final model" : ""
     let cause =
-      hasQuorum(for: node, without: silent)
-      ? "hears from enough \(needed.rawValue)s\(purpose), and may be waiting for slower nodes"
-      : "needs \(group.quorum) of \(group.count) \(needed.rawValue)s\(purpose)"
+      if step == training.steps, agreesOnInputs {
+        "needs the signatures of \(quorums.certificateSize) servers for the final model"
+      } else if hasQuorum(for: node, without: silent) {
+        "hears from enough \(needed.rawValue)s\(purpose), and may be waiting for slower nodes"
+      } else {
+        "needs \(group.quorum) of \(group.count) \(needed.rawValue)s\(purpose)"
+      }
     let stall = "\(isStalled ? "stalled" : "still") at step \(step) for \(time.components.seconds) s: \(cause)"
     let peers = quorums.nodeIDs.count { $0 != node && ($0.role == .server || node.role == .server) }
     let names = silent.map { "\($0.peer) \($0.condition.text)" }.joined(separator: "; ")

@@ -22,6 +22,8 @@ package final class SimulatedRun {
   private var ends: [NodeID: TraceEvent.End] = [:]
   /// The last notice of each node, until it continues.
   private var notices: [NodeID: Notice] = [:]
+  /// The final model of each worker that has one.
+  private var finalModels: [NodeID: Vector] = [:]
   /// The errors that have ended nodes.
   package private(set) var failures: [NodeID: String] = [:]
   private let showProgress: () -> Void
@@ -130,7 +132,7 @@ package final class SimulatedRun {
   private func endPrograms() {
     for (node, source) in sources where !isInterrupted() && ends[node] ?? .finished == .finished {
       do {
-        if case .finalModel(let parameters, _) = notices[node] { try finish(source, of: node, with: parameters) }
+        if let parameters = finalModels[node] { try finish(source, of: node, with: parameters) }
         try source.awaitEnd(unless: isInterrupted)
         records[node]?.note(warnings: source.finalWarnings)
       } catch {
@@ -170,6 +172,7 @@ package final class SimulatedRun {
     case (_, .left): .left(notices[node]?.description)
     // Nothing ends a stall in a simulation.
     case (_, .stopped), (_, .stalled): .stopped(notices[node]?.description)
+    case (_, .uncertified): .uncertified
     case (.finished, _): .completed
     case (nil, _): .running
     }
@@ -197,6 +200,9 @@ package final class SimulatedRun {
     case .lost(let failure):
       outcome = .failed
       reason = failure
+    case .uncertified:
+      outcome = .uncertified
+      reason = notices[node]?.description
     case .diverged(let divergence):
       outcome = .diverged
       reason = divergence
@@ -214,9 +220,10 @@ package final class SimulatedRun {
       outcome = hasFinished ? .completed : .interrupted
       reason = nil
     }
+    // `endPrograms` writes the final models of those workers that need a file.
+    let saved = checkpoint.map { node.role == .server ? $0 : Checkpoint(step: $0.step, momentum: $0.momentum) }
     _ = try record.finish(
-      outcome, reason: reason, traffic: traffic[node] ?? TrafficCounters(),
-      checkpoints: checkpoint.map { [$0] } ?? [])
+      outcome, reason: reason, traffic: traffic[node] ?? TrafficCounters(), checkpoints: saved.map { [$0] } ?? [])
   }
 }
 
@@ -243,8 +250,12 @@ extension SimulatedRun {
       }
       if !display.isQuiet { showProgress() }
     case .notified(let notice):
+      if case .finalModel(let model, _) = notice {
+        finalModels[node] = model
+        records[node]?.noteFinalModel()
+        if case .uncertified = notices[node] { break }
+      }
       notices[node] = notice
-      if case .finalModel = notice { records[node]?.noteFinalModel() }
       if case .left = notice { display.show("\(node) \(notice)") }
     case .failed(let reason):
       failures[node] = reason
@@ -255,6 +266,7 @@ extension SimulatedRun {
       ends[node] = nil
       validated[node] = nil
       notices[node] = nil
+      finalModels[node] = nil
       // The record has noted the first start itself.
       if !hasStarted.insert(node).inserted {
         records[node]?.noteRestart(after: traffic[node] ?? TrafficCounters())
@@ -267,7 +279,6 @@ extension SimulatedRun {
     case .entered(let generation, let claimants):
       records[node]?.note(generation: generation, claimants: claimants)
       validated[node] = nil
-      if case .finalModel = notices[node] { break }
       notices[node] = nil
     case .stopped, .event, .lost:
       break

@@ -168,8 +168,8 @@ extension Topology {
   package func hostileBytes(at role: Role) -> Double {
     let retained = protocolConfiguration.settings.retainedSteps
     let queued =
-      VectorKind.allCases.count * retained + VectorKind.allCases.count(where: protocolConfiguration.forwards)
-      * quorums.servers.count
+      VectorKind.allCases.count { $0 != .finalModel } * retained
+      + VectorKind.allCases.count(where: protocolConfiguration.forwards) * quorums.servers.count
     let peers = quorums.servers.byzantine + (role == .server ? quorums.workers.byzantine : 0)
     let agreeing = role == .server && agreesOnInputs
     let extra = InstanceID.extraSteps(dimension: model.dimension)

@@ -56,14 +56,14 @@ struct RunWatch {
   /// The first node that ended for each reason.
   private var reasons: [String: NodeID] = [:]
   private let started = MonotonicTime.now
-  private var isCompleted = false
+  private var finalModel = FinalModel.missing
   /// When the run was completed, or so many nodes had ended that it cannot continue.
   private var end: MonotonicTime?
   /// Since when so few nodes lack their result that they may all be Byzantine.
   private var fewRemainSince: MonotonicTime?
   /// The median duration of a step, and of how many nodes. Attackers may be most of the first to report theirs.
   private var pace = (milliseconds: 0, nodeCount: 0)
-  /// Since when too few workers remain.
+  /// Since when too few workers remain, or too few honest servers for the certificate of the final model.
   private var desertion: MonotonicTime?
   private(set) var stage = Stage.training
 
@@ -78,6 +78,8 @@ struct RunWatch {
     isOfSite = directory.site != nil
     nodes = Dictionary(uniqueKeysWithValues: directory.ownNodes(in: topology).map { ($0, Node()) })
   }
+
+  private var isCompleted: Bool { finalModel == .complete }
 
   /// How long idle nodes may take after the end, in milliseconds. The others serve them for about as long.
   private var timeout: Int { max(topology.settings.lingerMilliseconds, 4 * pace.milliseconds) + 10_000 }
@@ -151,9 +153,7 @@ struct RunWatch {
   private mutating func noteEnd(at step: Int, now: MonotonicTime) {
     let finished = honestNodes { $0.outcome.state == .completed }
     guard step == topology.training.steps || !finished.isEmpty else { return }
-    if !isCompleted {
-      isCompleted = directory.finalModel(given: nodes.mapValues(\.state.outcome), in: topology) == .complete
-    }
+    if !isCompleted { finalModel = directory.finalModel(given: nodes.mapValues(\.state.outcome), in: topology) }
     if end == nil, isCompleted || areCredible(finished.filter { nodes[$0]?.state.isServing == false }) { end = now }
     if finished.count > pace.nodeCount, areCredible(finished) {
       pace = (directory.stepMilliseconds(of: finished, in: topology), finished.count)
@@ -227,12 +227,15 @@ struct RunWatch {
   /// Whether a run that is not completed has ended.
   ///
   /// Servers keep serving unless more workers have left than may be Byzantine, so the launcher ends such a run. If they
-  /// have stopped, the programs of workers that left may still save their models.
+  /// have stopped, the programs of workers that left may still save their models. Nor need a launcher that has all
+  /// nodes wait until they give up on a certificate.
   private mutating func isOver(at now: MonotonicTime) -> Bool {
     // A node that serves may still get the certificate.
     let outcomes = nodes.mapValues { $0.state.isServing ? NodeOutcome(.running) : $0.state.outcome }
     let result = isOfSite ? RunResult(ofSite: outcomes) : RunResult(outcomes, in: topology)
-    desertion = result.outcome == .stopped ? desertion ?? now : nil
+    let signers = honestNodes { [.running, .completed].contains($0.outcome.state) }.count { $0.role == .server }
+    let lacksSigners = !isOfSite && finalModel == .uncertified && signers < topology.quorums.certificateSize
+    desertion = result.outcome == .stopped || lacksSigners ? desertion ?? now : nil
     let servers = topology.quorums.serverIDs.filter { outcomes[$0]?.state == .running }
     let limit = topology.weakQuorums(in: servers).isEmpty ? longTimeout : timeout
     if let desertion, now.milliseconds - desertion.milliseconds > limit { return true }
@@ -245,6 +248,7 @@ struct RunWatch {
     let reason: String?
     switch nodeOutcome.state {
     case .running, .completed, .stopped: return nil
+    case .uncertified: return "\(node) \(Notice.uncertified)"
     case .left(let text): return "\(node) \(text?.sanitized ?? "left")"
     // Faulty nodes may diverge.
     case .diverged where topology.faults[node] != nil: return nil

@@ -97,7 +97,6 @@ extension Draw {
       checkpointEvery: pick([1, 3, 10]))
     settings.memoryCheckEvery = topology.settings.memoryCheckEvery
     settings.graceShare = graceShare
-    if hasFailures { settings.lingerMilliseconds = 10_000_000 }
 
     // The slowest prompt workers use nearly all of the slack. In some scenarios, others are far slower.
     let slack = max(0, settings.graceShare * gradient - 4 * delay)
@@ -132,18 +131,21 @@ extension Draw {
     topology.schedule.cuts = [Schedule.Cut([server], from: from, to: from + (5 * step).rounded(), isLossy: true)]
   }
 
-  /// Restarts nodes around the last step. Mostly, servers restart in place of being Byzantine, so that a certificate is
-  /// still promised.
+  /// Restarts nodes around the last step. Mostly, they are whole sites, and Byzantine servers are present, too.
   fileprivate mutating func restartNearTheEnd(in topology: inout Topology) {
     let quorums = topology.quorums
-    if happens(0.8) { topology.faults = topology.faults.filter { $0.key.role == .worker } }
+    if happens(0.3) { topology.faults = topology.faults.filter { $0.key.role == .worker } }
     let end = Swarm.run(topology).end.seconds * 1000
     let step = topology.usualStep
-    let servers = shuffled(quorums.serverIDs).prefix(quorums.servers.byzantine)
-    for node in servers + shuffled(quorums.workerIDs).prefix(integer(0...2)) {
+    let honest = shuffled(quorums.serverIDs.filter { topology.faults[$0] == nil })
+    for server in honest.prefix(pick([1, 1, 2, .max])) {
       let lead = time(within: pick([4 * topology.schedule.delay.upperBound, step, 3 * step]))
       let start = min(1e7, max(0, end - lead))
-      topology.schedule.restarts.append(Schedule.Restart(node, at: start, after: time(within: 2 * step), hasDisk: true))
+      let absence = time(within: pick([2 * step, min(300_000, 200 * step)]))
+      let worker = NodeID.worker(server.index)
+      for node in [server] + (quorums.contains(worker) && happens(0.7) ? [worker] : []) {
+        topology.schedule.restarts.append(Schedule.Restart(node, at: start, after: absence, hasDisk: true))
+      }
     }
   }
 
@@ -168,7 +170,9 @@ extension Draw {
         let others = node.role == .worker && happens(0.3) ? [Specification(name: "split")] : []
         let kept = happens(0.4) ? topology.faults[node]?.parts ?? [] : []
         let claim = happens(0.2) ? [Specification(name: "complain")] : []
-        let withholding = Specification(name: "withheld-models", parameters: ["share": pick([0, 0.5, 1])])
+        let shows = Double(topology.seed % 7)
+        let withholding = Specification(
+          name: "withheld-models", parameters: ["share": pick([0, 0.5, 1]), "shows": shows])
         let last =
           node.role == .server && happens(0.5) ? [pick([withholding, Specification(name: "early-votes")])] : []
         let attacksIncrements = topology.training.precision != .float32 && node.role == .server && happens(0.4)

@@ -35,7 +35,7 @@ extension Swarm {
     var training = draw.training(steps: steps)
     var settings = ProtocolSettings(
       graceMilliseconds: draw.pick([0, 0, 2, 10]), startGraceMilliseconds: draw.pick([0, 20]),
-      retryMilliseconds: draw.pick([5, 20, 60]), lingerMilliseconds: 10_000_000,
+      retryMilliseconds: draw.pick([5, 20, 60]),
       retainedSteps: draw.pick([2, 2, 2, 3, 3, 5]))
     var faults = draw.faults(quorums, steps: steps)
     var schedule = draw.schedule(quorums, faults: faults, steps: steps)

@@ -92,7 +92,7 @@ extension Draw {
     topology.schedule.slowLinks = [.forWedge(in: quorums, delay: pick([100, 1000, 3000]))]
   }
 
-  /// Nodes linger only briefly, and a worker or up to f servers are cut off for longer than that just before the last
+  /// Nodes linger only briefly, and a worker or up to f servers are cut off for nearly as long just before the last
   /// step. The Byzantine servers say that they are done, and withhold their final model from some or all workers.
   private mutating func cutLinksAtTheEnd(in topology: inout Topology) {
     let steps = topology.training.steps
@@ -105,13 +105,13 @@ extension Draw {
     for server in topology.quorums.serverIDs.suffix(byzantine) {
       topology.faults[server] = pick([toNone, toSome, toSome])
     }
-    topology.settings.lingerMilliseconds = pick([200, 500])
+    topology.settings.lingerMilliseconds = pick([2000, 5000])
     // With fixed delays, the time of the last step is known well enough.
     let delay = 0.1
     topology.schedule.delay = delay...delay
     let step = topology.schedule.gradient + 2 * delay
     let from = (Double(steps) * step - time(within: step)).rounded(.down)
-    let length = pick([1.5, 2, 3]) * Double(topology.settings.lingerMilliseconds)
+    let length = pick([0.1, 0.3, 0.6]) * Double(topology.settings.lingerMilliseconds)
     let nodes = happens(0.6) ? shuffled(Array(honest)).prefix(max(1, byzantine)) : [pick(topology.quorums.workerIDs)]
     topology.schedule.cuts = [
       Schedule.Cut(

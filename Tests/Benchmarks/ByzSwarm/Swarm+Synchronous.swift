@@ -29,7 +29,7 @@ extension Swarm {
     var settings = ProtocolSettings(
       kind: .synchronous, graceMilliseconds: delay, startGraceMilliseconds: draw.pick([0, 20]),
       deltaMilliseconds: delay,
-      retryMilliseconds: draw.pick([5, 20, 60]), lingerMilliseconds: 10_000_000,
+      retryMilliseconds: draw.pick([5, 20, 60]),
       retainedSteps: draw.pick([2, 2, 2, 3, 3, 5]))
     let rules: [any AggregationRule] = [MinimumDiameterAveraging(), CoordinatewiseMedian()]
     let dimension = draw.integer(1...3)

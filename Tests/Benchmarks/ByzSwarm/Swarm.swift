@@ -45,6 +45,8 @@ package enum Swarm {
     case agreed
     /// The agreed protocol on the networks of `paper` scenarios, often with the fewest servers.
     case hostile
+    /// Four sites with the settings of `byzsgd init`. One is hostile, and another reboots around the last step.
+    case sites
 
     /// The command that runs one scenario of this kind.
     func command(seed: UInt64, steps: Int?, servers: Int? = nil) -> String {
@@ -63,6 +65,7 @@ package enum Swarm {
     switch kind {
     case .synchronous: return synchronousScenario(seed: seed, steps: steps)
     case .agreed: return agreeingScenario(seed: seed, steps: steps, servers: servers, precisions: precisions)
+    case .sites: return sitesScenario(seed: seed, steps: steps)
     case .paper: return scenario(seed: seed, steps: steps)
     case .hostile:
       var topology = scenario(seed: seed, steps: steps ?? draw.length(), isAgreed: true, servers: servers)

@@ -36,7 +36,7 @@ func deliveries(_ actions: [Action]) -> [Delivery] {
   @Test func withShareZeroNothingChanges() {
     let receivers: [NodeID] = [.server(1), .worker(0), .server(3)]
     let messages: [Message] = [
-      .vector(.model, step: 7, vector), .request(.momentum, step: 3), .vector(.gatherModel, step: 0, vector), .done,
+      .vector(.model, step: 7, vector), .request(.momentum, step: 3), .vector(.gatherModel, step: 0, vector), .done([]),
     ]
     let actions = (0..<100).flatMap { _ in messages.map { Action.send($0, to: receivers) } }
     #expect(deliveries(play(arbitrary(0), on: .server(0), instead: actions)) == deliveries(actions))
@@ -74,7 +74,7 @@ func deliveries(_ actions: [Action]) -> [Delivery] {
     #expect(occurs(isOriginal, forged { _ in true }))
     #expect(occurs(displaced { $0 < 50 }) && occurs(displaced { $0 > 50 }))
     #expect(occurs(isOriginal, { if case .request(.model, _) = $0 { true } else { false } }))
-    #expect(occurs(isOriginal, { $0 == .done }))
+    #expect(occurs(isOriginal, { $0 == .done([]) }))
     // From tiny to non-finite noise.
     #expect(occurs(forged { $0.isFinite && $0.distance(to: self.vector) < 0.1 }))
     #expect(occurs(forged { $0.isFinite && $0.elements.contains { abs($0) > 1e29 } }))
@@ -114,12 +114,15 @@ func deliveries(_ actions: [Action]) -> [Delivery] {
   }
 
   private static let links: [(Message, NodeID, NodeID, Set<VectorKind>)] = [
-    (.vector(.momentum, step: 50, Vector([1])), .worker(1), .server(0), [.model]),
-    (.request(.model, step: 50), .worker(1), .server(0), [.model]),
+    (.vector(.momentum, step: 50, Vector([1])), .worker(1), .server(0), [.model, .finalModel]),
+    (.request(.model, step: 50), .worker(1), .server(0), [.model, .finalModel]),
     (.vector(.model, step: 50, Vector([1])), .server(1), .worker(0), [.momentum]),
     (.request(.momentum, step: 50), .server(1), .worker(0), [.momentum]),
-    (.vector(.gatherModel, step: 50, Vector([1])), .server(1), .server(0), [.model, .gatherModel, .checkpoint]),
-    (.done, .server(1), .server(0), [.model, .gatherModel, .checkpoint]),
+    (
+      .vector(.gatherModel, step: 50, Vector([1])), .server(1), .server(0),
+      [.model, .gatherModel, .checkpoint, .finalModel]
+    ),
+    (.done([]), .server(1), .server(0), [.model, .gatherModel, .checkpoint, .finalModel]),
   ]
 
   /// The additional message is one that the receiver may get from an honest node of that role.
@@ -136,7 +139,7 @@ func deliveries(_ actions: [Action]) -> [Delivery] {
     #expect(steps.allSatisfy { (0..<100).contains($0) })
     // Any of the 100 steps, not only those nearby.
     #expect(steps.contains { $0 < 10 } && steps.contains { $0 >= 90 })
-    #expect(second.contains(.done))
+    #expect(second.contains(.done([])))
     #expect(second.allSatisfy { $0.traits.senders.contains(node.role) })
     #expect(second.allSatisfy { $0.traits.receivers.contains(receiver.role) })
   }

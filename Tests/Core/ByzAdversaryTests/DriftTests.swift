@@ -40,7 +40,7 @@ import Testing
     }
 
     /// The actions in the honest machine's next turn.
-    mutating func turn() -> [Action] { machine.handle(.timer(.linger)) }
+    mutating func turn() -> [Action] { machine.handle(.timer(.ending)) }
 
     mutating func receive(_ momentum: Vector, of worker: NodeID, step: Int) {
       let actions = machine.handle(.received(.vector(.momentum, step: step, momentum), from: worker))

@@ -33,7 +33,7 @@ import Testing
     }
 
     /// The honest machine's next turn.
-    mutating func turn() -> [Action] { machine.handle(.timer(.linger)) }
+    mutating func turn() -> [Action] { machine.handle(.timer(.ending)) }
 
     mutating func receive(_ value: Float, of worker: Int, step: Int) -> [Action] {
       machine.handle(
@@ -116,7 +116,7 @@ import Testing
       playing: FaultSpecification(name: "fall-of-empires"), in: configuration(servers: (5, 1)), seed: 1,
       faultPlan: FaultPlan(Self.attackers, channel: .bus))
     _ = machine.handle(.overheard(.vector(.momentum, step: 0, Vector([1, 1, 1])), of: .worker(1)))
-    let turns = (0..<3).map { _ in machine.handle(.timer(.linger)) }
+    let turns = (0..<3).map { _ in machine.handle(.timer(.ending)) }
     #expect(turns.map(\.count) == [2, 0, 0] && sent(turns[0]).isEmpty)
   }
 
@@ -275,7 +275,7 @@ import Testing
     for (index, vector) in nonsense.enumerated() {
       #expect(attacker.machine.handle(.overheard(.vector(.momentum, step: 0, vector), of: .worker(index))).isEmpty)
     }
-    #expect(attacker.machine.handle(.overheard(.done, of: .worker(4))).isEmpty)
+    #expect(attacker.machine.handle(.overheard(.done([]), of: .worker(4))).isEmpty)
     #expect(knowledge(attacker.machine.handle(.timer(.fault(0)))) == ["0: 1 estimated"])
   }
 

@@ -36,8 +36,8 @@ import Testing
           + (0..<200).map { [.send(.request(.momentum, step: $0), to: receivers)] }),
       playing: FaultSpecification(name: "corrupt", parameters: ["share": 0.25, "bytes": 2]), in: configuration(),
       seed: 1)
-    let vectors = (0..<200).flatMap { _ in machine.handle(.timer(.linger)) }
-    let requests = (0..<200).flatMap { _ in machine.handle(.timer(.linger)) }
+    let vectors = (0..<200).flatMap { _ in machine.handle(.timer(.ending)) }
+    let requests = (0..<200).flatMap { _ in machine.handle(.timer(.ending)) }
     #expect(vectors.count == 800 && requests.count == 800)
     let damaged = sent(vectors).filter { $0.vector != original }
     for message in damaged {
@@ -75,15 +75,15 @@ import Testing
         script: [[vector(1, to: all)], [vector(2, to: all)], [vector(3, to: all)], [vector(4, to: all)]]),
       playing: group, in: configuration, seed: 1,
       faultPlan: FaultPlan([.server(1): group, .worker(3): group, .worker(1): other]))
-    func turn() -> [String] { texts(machine.handle(.timer(.linger))) }
-    let message = Event.received(.done, from: .worker(0))
+    func turn() -> [String] { texts(machine.handle(.timer(.ending))) }
+    let message = Event.received(.done([]), from: .worker(0))
     #expect(turn() == texts([vector(1, to: all)]))
     #expect(machine.handle(message).count == 1)
     #expect(turn() == texts([.schedule(.fault(0), afterMilliseconds: 300), vector(2, to: [.worker(3)])]))
     // Messages and reconnections from outside the group are lost.
     #expect(machine.handle(message).isEmpty)
     #expect(machine.handle(.reconnected(.server(0))).isEmpty)
-    #expect(machine.handle(.received(.done, from: .worker(3))).count == 1)
+    #expect(machine.handle(.received(.done([]), from: .worker(3))).count == 1)
     #expect(turn() == texts([vector(3, to: [.worker(3)])]))
     let back: [NodeID] = [.server(0), .server(2), .worker(0), .worker(1), .worker(2)]
     #expect(texts(machine.handle(.timer(.fault(0)))) == texts(back.map { .reject(from: $0, .late) }))

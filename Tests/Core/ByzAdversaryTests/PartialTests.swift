@@ -27,10 +27,10 @@ import Testing
 
   @Test func onlyFavouredNodesReceiveMessagesFromTheStepOn() {
     let messages: [Message] = [
-      .vector(.model, step: 0, vector), .request(.momentum, step: 9), .vector(.gatherModel, step: 4, vector), .done,
+      .vector(.model, step: 0, vector), .request(.momentum, step: 9), .vector(.gatherModel, step: 4, vector), .done([]),
       .vector(.model, step: 5, vector), .request(.momentum, step: 2), .vector(.gatherModel, step: 5, vector),
       // From then on, older steps also go only to favoured nodes.
-      .vector(.model, step: 4, vector), .done,
+      .vector(.model, step: 4, vector), .done([]),
     ]
     let found = receivers(of: messages, by: partial(share: 0.5, step: 5))
     #expect(found.prefix(4).allSatisfy { $0 == allNodes })
@@ -49,7 +49,8 @@ import Testing
 
   @Test func sharesOfNothingAndEverything() {
     let messages: [Message] = [
-      .vector(.model, step: 3, vector), .vector(.gatherModel, step: 3, vector), .request(.gatherModel, step: 3), .done,
+      .vector(.model, step: 3, vector), .vector(.gatherModel, step: 3, vector), .request(.gatherModel, step: 3),
+      .done([]),
     ]
     #expect(receivers(of: messages, by: partial(share: 0)) == [[], [], [], []])
     #expect(receivers(of: messages, by: partial(share: 1)) == Array(repeating: allNodes, count: 4))

@@ -64,7 +64,7 @@ import Testing
     let actions =
       otherActions + [
         vector(6, [1, 2, 3], to: [.server(1)]), vector(.gatherModel, 7, [1, 2, 3], to: [.server(0), .server(1)]),
-        .send(.request(.momentum, step: 4), to: workers), .send(.done, to: workers),
+        .send(.request(.momentum, step: 4), to: workers), .send(.done([]), to: workers),
       ]
     #expect(texts(outcomes(of: actions, by: "unfair").flatMap(\.self)) == texts(actions))
   }
@@ -78,7 +78,7 @@ import Testing
     let fault = FaultSpecification(name: "dawdle", parameters: share.map { ["share": $0] } ?? [:])
     var machine = FaultCatalogue.machine(
       Clockwork(id: node, script: [[action]]), playing: fault, in: configuration, seed: 1)
-    let first = machine.handle(.timer(.linger))
+    let first = machine.handle(.timer(.ending))
     guard first.count == 1, case .schedule(let timer, let milliseconds) = first[0], case .fault = timer else {
       Issue.record("\(texts(first))")
       return nil
@@ -91,7 +91,7 @@ import Testing
   private let answers: [Action] = [
     vector(0, [1, 2, 3], to: workers), vector(4, [1, 2, 3], to: workers),
     vector(.gatherModel, 5, [1, 2, 3], to: [.server(0), .server(1)]), .send(.request(.momentum, step: 5), to: workers),
-    .send(.done, to: workers),
+    .send(.done([]), to: workers),
   ]
 
   /// The longest wait is Delta: for the models of steps 0 and 4, which a gather led to, and for all vectors to
@@ -137,7 +137,7 @@ import Testing
       seed: 1)
     var delays: [Int] = []
     for time in [1_000, 1_800] {
-      let actions = machine.handle(.timer(.linger), at: .milliseconds(time))
+      let actions = machine.handle(.timer(.ending), at: .milliseconds(time))
       for case .schedule(_, let milliseconds) in actions { delays.append(milliseconds) }
     }
     // It does not know the duration of the first step. The second takes 800 ms: workers wait 100 ms for the last
@@ -155,7 +155,7 @@ import Testing
     var machine = FaultCatalogue.machine(
       Clockwork(id: .server(2), script: actions.map { [$0] }), playing: FaultSpecification(name: "dawdle"),
       in: synchronous(), seed: 1)
-    let timers = actions.flatMap { _ in machine.handle(.timer(.linger)) }.compactMap { action -> Timer? in
+    let timers = actions.flatMap { _ in machine.handle(.timer(.ending)) }.compactMap { action -> Timer? in
       if case .schedule(let timer, _) = action { timer } else { nil }
     }
     #expect(timers.count == 2)
@@ -179,8 +179,8 @@ import Testing
   }
 
   @Test func silentServersSendNoHash() {
-    let actions = [hash(5, to: workers), vector(5, [1, 2, 3], to: workers), .send(.done, to: workers)]
-    #expect(outcomes(of: actions, by: "silent").map(texts) == [[], [], texts([.send(.done, to: workers)])])
+    let actions = [hash(5, to: workers), vector(5, [1, 2, 3], to: workers), .send(.done([]), to: workers)]
+    #expect(outcomes(of: actions, by: "silent").map(texts) == [[], [], texts([.send(.done([]), to: workers)])])
   }
 
   /// Worker j pulls the model of step t from server (j + t) mod 3. At steps 4, 8, ... it needs all models.
@@ -217,7 +217,7 @@ import Testing
         faultPlan: FaultPlan(attackers, channel: .bus))
       // With this momentum, it knows the step, and waits for more.
       _ = machine.handle(.overheard(.vector(.momentum, step: step, Vector([1, 1, 1])), of: .worker(0)))
-      let sendings = machine.handle(.timer(.linger)).filter { $0.transmission != nil }
+      let sendings = machine.handle(.timer(.ending)).filter { $0.transmission != nil }
       #expect(texts(sendings) == texts([.send(.request(.model, step: step + 1), to: indices.map(NodeID.server))]))
     }
   }

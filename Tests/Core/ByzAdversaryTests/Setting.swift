@@ -71,9 +71,9 @@ func sent(_ actions: [Action]) -> [(kind: VectorKind, step: Int, vector: Vector,
 /// An action of each kind that sends no vector. Actions with equal texts are equal, since texts contain all elements of
 /// short vectors.
 let otherActions: [Action] = [
-  .send(.request(.model, step: 4), to: [.server(0), .server(1)]), .send(.done, to: [.worker(2)]),
+  .send(.request(.model, step: 4), to: [.server(0), .server(1)]), .send(.done([]), to: [.worker(2)]),
   .computeGradient(step: 4, draw: 0, at: Vector([1, -2, 3])), .computeGradient(step: 4, draw: 1, at: Vector([1, 2])),
-  .schedule(.grace(.model, step: 4), afterMilliseconds: 50), .schedule(.linger, afterMilliseconds: 5),
+  .schedule(.grace(.model, step: 4), afterMilliseconds: 50), .schedule(.ending, afterMilliseconds: 5),
   .report(.updated(step: 4, parameters: Vector([1, 2]), contributors: [.worker(0)], selected: [.worker(0)])),
   .report(.adopted(step: 4, parameters: Vector([1, 2]), contributors: [.server(1)])),
   .report(.estimated(step: 4, loss: 0.5, contributors: [.server(0)])),

@@ -36,7 +36,7 @@ func outcomes(
   var machine = FaultCatalogue.machine(
     Clockwork(id: node, script: actions.map { [$0] }), playing: FaultSpecification(name: name, parameters: parameters),
     in: configuration, seed: 1)
-  return actions.map { _ in machine.handle(.timer(.linger)) }
+  return actions.map { _ in machine.handle(.timer(.ending)) }
 }
 
 let trueHash = Statement.Hash((0..<32).map { UInt8($0) })

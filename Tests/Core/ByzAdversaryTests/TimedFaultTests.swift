@@ -36,7 +36,7 @@ import Testing
   @Test func reorderLetsLaterMessagesOvertake() {
     let reorder = Specification(name: "reorder", parameters: ["share": 0.5, "ms": 7])
     var machine = machine([reorder], script: (0..<100).map { [model($0)] })
-    let actions = (0..<100).flatMap { _ in machine.handle(.timer(.linger)) }
+    let actions = (0..<100).flatMap { _ in machine.handle(.timer(.ending)) }
     let now = sent(actions).map(\.step)
     let waits = timers(actions)
     #expect(
@@ -51,11 +51,11 @@ import Testing
     let corrupt = Specification(name: "corrupt", parameters: ["share": 1])
     let script = (0..<40).map { [model(2 + $0 / 20)] }
     var machine = machine([corrupt, Specification(name: name, parameters: parameters)], script: script)
-    let before = (0..<20).flatMap { _ in machine.handle(.timer(.linger)) }
+    let before = (0..<20).flatMap { _ in machine.handle(.timer(.ending)) }
     // Half of the messages have a damaged header.
     let garbled = before.count { if case .garble = $0 { true } else { false } }
     #expect(before.count == 20 && (4...16).contains(garbled))
-    let after = (0..<20).flatMap { _ in machine.handle(.timer(.linger)) }
+    let after = (0..<20).flatMap { _ in machine.handle(.timer(.ending)) }
     #expect(!after.contains { $0.transmission != nil }, "\(texts(after))")
   }
 
@@ -63,7 +63,7 @@ import Testing
   @Test(arguments: ["arbitrary", "corrupt"]) func damagedMessagesStayDamaged(name: String) {
     let parts = [("corrupt", 1.0), (name, 0)].map { Specification(name: $0, parameters: ["share": $1]) }
     var machine = machine(parts, script: (0..<20).map { [.send(.request(.momentum, step: $0), to: [.server(0)])] })
-    let actions = (0..<20).flatMap { _ in machine.handle(.timer(.linger)) }
+    let actions = (0..<20).flatMap { _ in machine.handle(.timer(.ending)) }
     #expect(
       !actions.isEmpty && actions.allSatisfy { if case .garble = $0 { true } else { false } }, "\(texts(actions))")
   }
@@ -72,7 +72,7 @@ import Testing
     let reversed = Specification(name: "reversed", parameters: ["scale": 2, "from": 2, "until": 4])
     let flip = Specification(name: "sign-flip", parameters: ["from": 3])
     var machine = machine([reversed, flip], script: (0..<6).map { [model($0, 1)] })
-    let elements = (0..<6).map { _ in sent(machine.handle(.timer(.linger)))[0].vector[0] }
+    let elements = (0..<6).map { _ in sent(machine.handle(.timer(.ending)))[0].vector[0] }
     #expect(elements == [1, 1, -2, 2, -1, -1])
   }
 
@@ -114,19 +114,19 @@ import Testing
     let restart = Specification(name: "restart", parameters: ["step": 1, "after_ms": 40])
     var machine = machine([restart], script: [[model(0)], [model(1), .finish], [.crash]])
     #expect(sent(machine.handle(.start)).map(\.step) == [0])
-    let stop = machine.handle(.timer(.linger))
+    let stop = machine.handle(.timer(.ending))
     let wait = try #require(timers(stop).first)
     #expect(stop.count == 1 && wait.milliseconds == 40)
     #expect(machine.handle(.reconnected(.worker(0))).isEmpty)
     // Its script restarts, and continues this time.
     #expect(sent(machine.handle(.timer(wait.timer))).map(\.step) == [0])
-    #expect(texts(machine.handle(.timer(.linger))) == texts([model(1), .finish]))
+    #expect(texts(machine.handle(.timer(.ending))) == texts([model(1), .finish]))
   }
 
   @Test func faultsOfLinksDoNotChangeVectors() {
     for name in ["slow", "dawdle", "drop", "duplicate", "reorder", "flood", "partial", "silent"] {
       var machine = machine([Specification(name: name)], script: (0..<50).map { [model($0, Float($0))] })
-      var actions = (0..<50).flatMap { _ in machine.handle(.timer(.linger)) }
+      var actions = (0..<50).flatMap { _ in machine.handle(.timer(.ending)) }
       for wait in timers(actions) { actions += machine.handle(.timer(wait.timer)) }
       for message in sent(actions) { #expect(message.vector == Vector([Float(message.step)]), "\(name)") }
     }

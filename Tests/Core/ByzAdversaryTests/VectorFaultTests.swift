@@ -52,7 +52,7 @@ import Testing
   }
 
   @Test func theHonestMachineReceivesAllEvents() {
-    let script: [[Action]] = [[.schedule(.linger, afterMilliseconds: 1)], [.finish]]
+    let script: [[Action]] = [[.schedule(.ending, afterMilliseconds: 1)], [.finish]]
     for name in ["reversed", "sign-flip", "random"] {
       var machine = FaultCatalogue.machine(
         Puppet(id: .worker(2), script: script), playing: FaultSpecification(name: name), in: configuration(), seed: 1)

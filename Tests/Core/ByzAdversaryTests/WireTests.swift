@@ -25,7 +25,7 @@ import Testing
   /// The actions in place of each of `actions`.
   private func outcome(_ parts: [Specification], on node: NodeID = .server(2), of actions: [Action]) -> [[Action]] {
     var machine = machine(parts, on: node, script: actions.map { [$0] })
-    return actions.map { _ in machine.handle(.timer(.linger)) }
+    return actions.map { _ in machine.handle(.timer(.ending)) }
   }
 
   @Test func vectorsAreReplacedOneByOne() throws {
@@ -119,7 +119,7 @@ import Testing
     for (index, model) in [[1, 0], [3, 0]].enumerated() {
       _ = machine.handle(.received(.vector(.gatherModel, step: 9, Vector(model.map(Float.init))), from: .server(index)))
     }
-    let vector = try #require(sent(machine.handle(.timer(.linger))).first?.vector)
+    let vector = try #require(sent(machine.handle(.timer(.ending))).first?.vector)
     // The deviation of 1 and 3 is the square root of 2.
     let moved: Float = 7 - 2 * Float(2).squareRoot()
     #expect(abs(vector[0] - moved) < 1e-5)

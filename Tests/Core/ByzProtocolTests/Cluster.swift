@@ -165,6 +165,8 @@ extension Cluster {
       return id.role == .server ? .saved(checkpoint) : nil
     case .persistGenerations(let state):
       nodes[id]?.promised = state
+    case .persistResult:
+      nodes[id]?.promised.hasCompleted = true
     case .enter(let generation, let checkpoints, _):
       timers.removeAll { $0.node == id }
       nodes[id]?.session.enter(generation: generation)

@@ -63,13 +63,13 @@ import Testing
     #expect(grace(.gatherModel, quorumMilliseconds: quorumMilliseconds) == models)
   }
 
-  @Test(arguments: [(3_000, [100, 100, 200, 400, 400]), (600, [100, 100, 200, 200, 200])])
-  func pausesBetweenRequestsDoubleWithinAStep(lingerMilliseconds: Int, expected: [Int]) {
+  @Test func pausesBetweenRequestsDoubleWithinAStep() {
+    let expected = [100, 100, 200, 400, 400]
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (5, 1), workers: (7, 2)),
       training: TrainingParameters(
         steps: 10, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil),
-      settings: ProtocolSettings(kind: .paper, retryMilliseconds: 100, lingerMilliseconds: lingerMilliseconds),
+      settings: ProtocolSettings(kind: .paper, retryMilliseconds: 100),
       rule: MinimumDiameterAveraging(), dimension: 1)
     var policy = WaitPolicy(configuration)
     for step in 0..<5 { policy.beginStep(at: .milliseconds(10 * step)) }

@@ -43,40 +43,6 @@ import Testing
     #expect(witnesses.servers(for: models("abc-"), besides: []) == [0, 1])
   }
 
-  /// The model with which the first of seven servers continues in a run of 9 steps, if it is at step 0 and has waited
-  /// in vain; nil if it stays there.
-  ///
-  /// - Parameter models: those of `step`, from the last servers.
-  private func adoption(of models: [Float], at step: Int, convicting convicted: [Int] = []) -> Vector? {
-    let configuration = ProtocolConfiguration(
-      quorums: Quorums(servers: (7, 2), workers: (4, 1)),
-      training: TrainingParameters(steps: 9, gatherEvery: 1, learningRate: LearningRate(initial: 1), momentum: nil),
-      settings: ProtocolSettings(kind: .agreed), rule: CoordinatewiseMedian(), dimension: 1)
-    var server = ServerMachine(0, configuration, model: Vector([7]))
-    let arrivals = zip(7 - models.count..<7, models).map {
-      Event.received(.vector(.model, step: step, Vector([$1])), from: .server($0))
-    }
-    // The workers have gone far ahead.
-    let requests = (0..<4).map { Event.received(.request(.model, step: 8), from: .worker($0)) }
-    let convictions = convicted.map { Event.convicted(.server($0)) }
-    for event in [.start] + arrivals + requests + convictions + [.timer(.retry(.momentum, step: 0))] {
-      _ = server.handle(event, at: .seconds(1))
-    }
-    return server.step == step ? server.model : nil
-  }
-
-  /// A server that had adopted an earlier step from three models could not bring the others there.
-  @Test func threeEqualModelsAreEnoughOnlyInTheLastStep() {
-    #expect(adoption(of: [3, 3, 3], at: 9) == Vector([3]))
-    #expect(adoption(of: [3, 3, 3], at: 8) == nil)
-    #expect(adoption(of: [3, 3, 3, 3, 3], at: 8) == Vector([3]))
-  }
-
-  @Test func convictedServersCannotKeepAFinalModelUnconfirmed() {
-    #expect(adoption(of: [3, 3, 1, 2], at: 9) == nil)
-    #expect(adoption(of: [3, 3, 1, 2], at: 9, convicting: [5, 6]) == Vector([3]))
-  }
-
   @Test(
     arguments: [
       ([[1, 1]], false), ([[1, 1], [1, 1]], false), ([[1, 1], [1, 1], [1, 1]], true),

@@ -90,67 +90,23 @@ import Testing
     #expect(promises(in: actions).count == 8)
   }
 
-  @Test(arguments: [false, true]) func aFinalCheckpointAloneCompletesNoRun(hasCompleted: Bool) {
-    var state = CrossGenerationState.Durable()
-    state.hasCompleted = hasCompleted
-    var machine = server(.restart(state), saved: [10], among: (5, 1))
-    let actions = (1...200).flatMap { machine.handle(.timer(.linger), at: .seconds(3 * $0)) }
-    #expect(actions.map(Transcript.describe).contains("finish") == hasCompleted)
-  }
-
-  /// The last of four workers are not done. They are silent after the last step, or keep asking.
-  @Test(arguments: [(1, false, 15), (1, true, 30), (2, false, 60)])
-  func aServerWaitsForUnfinishedWorkersOnlySoLong(unfinished: Int, keepsAsking: Bool, seconds: Int) {
-    var machine = server()
-    for number in 0..<10 { _ = step(number, of: &machine, [1, 1, 1, 1]) }
-    for index in 0..<4 - unfinished { _ = machine.handle(.received(.done, from: .worker(index)), at: .zero) }
-    let end = stride(from: 3, through: 600, by: 3).first { time in
-      if keepsAsking { _ = machine.handle(.received(.request(.model, step: 10), from: .worker(3)), at: .seconds(time)) }
-      return machine.handle(.timer(.linger), at: .seconds(time)).map(Transcript.describe).contains("finish")
-    }
-    #expect(end == seconds)
-  }
-
-  /// A step needs three of the four workers, which linger for three seconds.
-  @Test(arguments: [(1, 60, false, true), (2, 1, false, true), (2, 2, false, false), (2, 2, true, true)])
-  func aFinishedServerBeginsNoGenerationWithoutWorkers(done: Int, secondsAgo: Int, oneRestarts: Bool, begins: Bool) {
-    var machine = server()
-    let claim = Message.generation(GenerationVote(GenerationRecord(), isRestarted: true))
-    for number in 0..<10 { _ = step(number, of: &machine, [1, 1, 1, 1]) }
-    _ = machine.handle(.received(claim, from: .worker(3)), at: .seconds(100))
-    for index in 0..<done { _ = machine.handle(.received(.done, from: .worker(index)), at: .seconds(600 - secondsAgo)) }
-    for index in 0..<4 {
-      _ = machine.handle(.received(.request(.model, step: 10), from: .worker(index)), at: .seconds(600))
-    }
-    let actions = machine.handle(.received(claim, from: .worker(oneRestarts ? 0 : 3)), at: .seconds(600))
-    #expect(actions.map(Transcript.describe).contains { $0.hasPrefix("enter 1") } == begins)
-  }
-
-  /// Finished servers would keep each other's complaints alive.
-  @Test(arguments: [false, true]) func aFinishedServerJoinsOnlyComplaintsOfUnfinishedOnes(areFinished: Bool) throws {
+  /// Stopped servers would keep each other's complaints alive, and a new generation needs three of the four workers.
+  @Test(arguments: [(false, 3, true), (true, 3, false), (false, 2, false)])
+  func aStoppedServerJoinsOnlyComplaintsThatCanHelp(areStopped: Bool, answeringWorkers: Int, joins: Bool) throws {
     var machine = server(among: (5, 1))
     for index in 1...3 {
-      _ = machine.handle(.received(.vector(.model, step: 10, Self.model), from: .server(index)), at: .zero)
+      _ = machine.handle(.received(.vector(.model, step: 5, Self.model), from: .server(index)), at: .zero)
     }
-    try #require(machine.checkpoints.last?.step == 10)
-    for index in 0..<4 { _ = machine.handle(.received(.done, from: .worker(index)), at: .seconds(600)) }
-    var vote = GenerationVote(GenerationRecord(), isComplaining: true)
-    vote.isLingering = areFinished
+    let stopping = [0, 1].flatMap { machine.handle(.received(.left(step: 5), from: .worker($0)), at: .zero) }
+    try #require(stopping.map(Transcript.describe).contains { $0.hasPrefix("send left 5") })
+    var vote = GenerationVote(GenerationRecord())
+    for index in 0..<answeringWorkers {
+      _ = machine.handle(.received(.generation(vote), from: .worker(index)), at: .seconds(600))
+    }
+    vote.isComplaining = true
+    vote.isLingering = areStopped
     let actions = [1, 2].flatMap { machine.handle(.received(.generation(vote), from: .server($0)), at: .seconds(600)) }
-    #expect(actions.map(Transcript.describe).contains { $0.contains("complaining") } == !areFinished)
-  }
-
-  /// Workers that are done stay up until four of the five servers are done, too.
-  @Test(arguments: [(3, true), (4, false)])
-  func finishedWorkersCountWhileTheyWaitForServers(finishedServers: Int, hasWorkers: Bool) {
-    var completion = Completion(of: .server(0), in: configuration(servers: (5, 1)))
-    for time in [Duration.zero, .seconds(60)] {
-      for index in 0..<4 { completion.hear(.done, from: .worker(index), at: time) }
-    }
-    var state = GenerationMachine.Start.first.state
-    for index in 0..<finishedServers { state.finished.insert(.server(index)) }
-    #expect(completion.hasWorkersForGeneration(state, at: .seconds(60)) == hasWorkers)
-    #expect(!completion.hasWorkersForGeneration(state, at: .seconds(62)), "they no longer answer")
+    #expect(actions.map(Transcript.describe).contains { $0.contains("complaining") } == joins)
   }
 
   @Test func aServerThatCannotResumeAsksForAnotherGeneration() {

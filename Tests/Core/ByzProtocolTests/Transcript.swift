@@ -104,6 +104,7 @@ extension Transcript {
   /// - `protocol=agreed` if servers agree on inputs, with `delta=100` for their deadlines and `compare=2` for the steps
   ///   after which they compare their rules' memories
   /// - `loops=own` if workers have training loops of their own
+  /// - `linger=3000` for an `Ending` around the machine, with this `linger_ms`
   /// - `every=5` to save checkpoints; `saved=0/1,5/7` for a restarted node with checkpoints of steps 0 and 5, whose
   ///   models (of a worker: momentums) are [1] and [7]
   /// - `beginning=1` for a `SigningMachine` around a `StubMachine`, whose messages have their sender's signature.
@@ -140,9 +141,11 @@ extension Transcript {
       return id.role == .server
         ? Checkpoint(step: Int(numbers[0]), model: vector) : Checkpoint(step: Int(numbers[0]), momentum: vector)
     }
-    return id.role == .server
+    let machine: any Machine =
+      id.role == .server
       ? ServerMachine(id.index, configuration, model: Vector([theta]), resuming: saved)
       : WorkerMachine(id.index, configuration, resuming: saved ?? [])
+    return settings["linger"] == nil ? machine : Ending(machine, configuration, nil, after: nil, newest: saved?.last)
   }
 
   /// `servers=5/1 workers=7/2`.
@@ -177,6 +180,7 @@ extension Transcript {
       retainedSteps: Int(settings["retained"] ?? "3") ?? 3,
       checkpointEvery: Int(settings["every"] ?? "0") ?? 0)
     protocolSettings.graceShare = 0.25
+    protocolSettings.lingerMilliseconds = Int(settings["linger"] ?? "") ?? 0
     protocolSettings.memoryCheckEvery = Int(settings["compare"] ?? "") ?? 100
     return ProtocolConfiguration(
       quorums: Quorums(
@@ -202,7 +206,7 @@ extension Transcript {
     case "timer": return .timer(try timer(&words))
     case "leaves": return .left(step: try words.next { Int($0) })
     case "left": return .received(.left(step: try words.next { Int($0) }), from: try words.sender())
-    case "done": return .received(.done, from: try words.sender())
+    case "done": return .received(.done([]), from: try words.sender())
     case "hash":
       let message = Message.hash(.model, step: try words.next { Int($0) }, try words.next(hash))
       return .received(message, from: try words.sender())
@@ -242,7 +246,7 @@ extension Transcript {
     case "decision": .inputs(InstanceID(try words.next(kind), step: try words.next { Int($0) }), .decision)
     case "resume": .resume
     case "generation": .generation
-    default: .linger
+    default: .ending
     }
   }
 
@@ -311,6 +315,7 @@ extension Transcript {
     case .enter(let generation, _, let claimants):
       "enter \(generation)" + (claimants.isEmpty ? "" : ", claimed by \(list(claimants))")
     case .forward(let message, _, let receivers): "forward \(describe(message)) to \(list(receivers))"
+    case .persistResult(let certificate): "persist result" + certificate.map { " \($0.statement.author)" }.joined()
     case .persistStatement(let signed): "persist \(signed.text)"
     case .convict(let evidence): "convict \(evidence.author)"
     case .reject(let sender, let reason): "reject \(sender): \(reason)"
@@ -363,7 +368,7 @@ extension Transcript {
     case .inputs(let instance, let wait): "\(wait) of \(instance.kind) \(instance.step)"
     case .resume: "resume"
     case .generation: "generation"
-    case .linger: "linger"
+    case .ending: "ending"
     case .fault(let number): "fault \(number)"
     }
   }

@@ -1,4 +1,7 @@
+import ByzNumerics
+import ByzProtocol
 import ByzRunStore
+import ByzTopology
 import Foundation
 import TestSupport
 import Testing
@@ -37,7 +40,13 @@ import Testing
     if startsAgain { try start(names) }
   }
 
-  private func writeTopology(isSigned: Bool, servers count: Int = 5) throws {
+  private static let longRun = """
+    training: {steps: 900}
+    quorum: {retry_ms: 50, start_grace_ms: 100, linger_ms: 500}
+    checkpoint: {every: 50}
+    """
+
+  private func writeTopology(isSigned: Bool, servers count: Int = 5, adding rest: String = longRun) throws {
     // Over TCP, the links are in processes of their own.
     let addresses =
       try isSigned
@@ -47,12 +56,10 @@ import Testing
     let topology = try directory.write(
       """
       model: {analytic: quadratic}
-      training: {steps: 900}
       servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
       workers: {byzantine: 1, nodes: [\(workers.joined(separator: ", "))]}
-      quorum: {retry_ms: 50, start_grace_ms: 100, linger_ms: 500}
       protocol: \(isSigned ? "agreed" : "paper")
-      checkpoint: {every: 50}
+      \(rest)
       """, to: "topology.yaml")
     if isSigned { try #require(try Program.run("keys", topology).status == 0) }
   }
@@ -89,6 +96,44 @@ import Testing
     let exported = try Program.run("export", files.path, model, "--topology", topology, "--site", "site-0")
     #expect(exported.output.contains("step 900"), "\(exported)")
     #expect(try Program.run("verify", model, topology).output.contains("signed by: server-0, server-1, server-2\n"))
+  }
+
+  /// BYZSGD_ENDINGS is the number of runs. In each, the last of four sites is hostile, and the second reboots in one of
+  /// the last two steps. It returns at once, or when the others have their final model.
+  @Test(arguments: 0..<(ProcessInfo.processInfo.environment["BYZSGD_ENDINGS"].flatMap { UInt64($0) } ?? 2))
+  func eachEndingIsCertifiedAtAllSites(number: UInt64) throws {
+    var generator = SeededGenerator(seed: testSeed + number)
+    let faults = ["withheld-models:from=12", "withheld-models:from=12,shows=1", "silent:from=12", "crash:step=12"]
+    try writeTopology(
+      isSigned: true, servers: 4,
+      adding: """
+        training: {steps: 12}
+        quorum: {linger_ms: 20000}
+        faults: {server-3: "\(faults[generator.index(below: faults.count)])", worker-3: "slow:ms=100 + reversed"}
+        """)
+    let rebooting = ["server-1", "worker-1"]
+    try start(nodes + ["worker-3"])
+    try reboot(rebooting, after: 10 + generator.index(below: 2), startsAgain: false)
+    if number.isMultiple(of: 2) {
+      let own = files.nodeDirectory(of: "server-0")
+      try #require(eventually(in: own) { FileManager.default.fileExists(atPath: "\(own)/checkpoint-12.safetensors") })
+    }
+    try start(rebooting)
+    let topology = try TopologyFile(path: directory["topology.yaml"]).read()
+    for node in nodes where node != "server-3" {
+      let hasResult = eventually(in: files.nodeDirectory(of: node)) {
+        (try? files.summary(of: node))?.outcome == .completed
+      }
+      try #require(hasResult, "seed \(testSeed + number): \(files.log(of: node))")
+      let signatures = RunDirectory(path: files.path).finalSignatures(of: try #require(NodeID(node)), in: topology)
+      let byModel = Dictionary(grouping: signatures) { "\($0.statement.hash) \($0.statement.generation)" }
+      #expect(byModel.values.contains { $0.count >= 3 }, "\(node)")
+    }
+    // The nodes may still be serving.
+    let file = directory["topology.yaml"]
+    let model = directory["model.safetensors"]
+    let exported = try Program.run("export", files.path, model, "--topology", file, "--site", "site-1")
+    #expect(try exported.status == 0 && Program.run("verify", model, file).status == 0, "\(exported)")
   }
 
   /// The others' votes have the checkpoints that they have saved while running, so no server goes back to step 0.

@@ -89,7 +89,7 @@ import Testing
     let stall = "\(Repository.root)/Tests/Integration/SimulatorTierTests/Pinned/known-stall.yaml"
     let result = try Program.run("simulate", stall, "--run-directory", files.path)
     #expect(result.status == 1)
-    #expect(result.output.contains("stalled before step 11: server-0 at step 9, server-1 at step 5"))
+    #expect(result.output.contains("stalled without the result of step 11: server-0 at step 9, server-1 at step 5"))
     #expect(try files.summary().outcome == .failed)
   }
 
@@ -98,7 +98,7 @@ import Testing
     ("3 --steps 0", "--steps must be at least 1"),
     ("3 --seed=-1", "--seed must be from 0 to 1000000000000"),
     ("3 --steps 1000000000", "--steps: a simulated run has at most 1000000 steps"),
-    ("3 --kind quick", "'agreed'"),
+    ("3 --kind quick", "agreed"),
   ])
   func wrongUsageOfASwarmIsExplained(arguments: String, message: String) throws {
     let result = try Running(["swarm"] + arguments.components(separatedBy: " "), program: Program.benchPath).wait()

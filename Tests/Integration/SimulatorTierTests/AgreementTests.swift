@@ -126,7 +126,6 @@ import Testing
   @Test func aThirdOfTheSwarmIsTimely() {
     let scenarios = (0..<600).map { Swarm.scenario(of: .mixed, seed: $0, steps: 3) }
     #expect(3 * scenarios.count { !$0.promptWorkers.isEmpty } >= scenarios.count)
-    #expect(6 * scenarios.count { CertificateChecker($0)?.isPromised == true } >= scenarios.count)
     #expect(2 * scenarios.count(where: \.agreesOnInputs) > scenarios.count)
   }
 }

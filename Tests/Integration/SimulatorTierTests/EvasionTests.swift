@@ -33,7 +33,7 @@ import Testing
       yaml: """
         seed: \(seed)
         model: {analytic: quadratic}
-        training: {steps: 70, gather_every: 35, batch: 1}
+        training: {steps: 245, gather_every: 35, batch: 1}
         servers: {count: 5, byzantine: 1}
         workers: {count: 4, byzantine: 1}
         quorum: {grace_ms: 2, delta_ms: 2, retry_ms: 5, linger_ms: 10000000}

@@ -43,18 +43,15 @@ import Testing
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 37) }
+  @Test func allArePinned() { #expect(Self.names.count == 42) }
 
   @Test(arguments: [
     ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),
-    ("final-model-withheld-after-done", .forgottenWorkers, .liveness),
-    ("only-server-cut-off-at-the-end", .forgottenWorkers, .liveness),
-    ("one-worker-cut-off-at-the-end", .forgottenWorkers, .liveness),
-    ("server-restarts-after-signing-its-final-model", .forgottenFinalModel, .liveness),
+    ("only-a-worker-has-the-result", .workersDoNotServe, .liveness),
+    ("servers-sign-again-in-a-new-generation", .oneSignaturePerRun, .certificate),
     ("one-server-survives-an-outage", .frozenClaims, .rollback),
     ("too-few-servers-ahead-for-a-median", .unforwardedModels, .liveness),
     ("servers-divided-by-replayed-models", .newestCheckpointsOnly, .liveness),
-    ("final-models-for-some-workers-only", .unconfirmedMedians, .liveness),
     ("wedge-between-four-servers", .unwitnessedGathers, .contraction),
   ])
   func aScenarioStillShowsItsBug(name: String, bug: PlantedBug, invariant: Violation.Invariant) throws {
@@ -113,6 +110,6 @@ import Testing
   /// Deliberate changes of the machines or the simulator change it.
   @Test func digestIsPinned() throws {
     let (_, result) = try Self.run("worker-wants-a-forgotten-step", backsOff: false)
-    #expect(result.digest == "fcd122f8879afcde")
+    #expect(result.digest == "38b98492046c1d59")
   }
 }

@@ -65,7 +65,7 @@ import Testing
   @Test func storiesHaveAllSmallSizes() {
     let scenarios = (0..<4000).map { Swarm.scenario(of: .hostile, seed: $0, steps: 5) }
     let stories: [(Topology) -> Bool] = [
-      { $0.settings.lingerMilliseconds <= 500 }, { $0.faults.values.contains { $0.contains("wedge") } },
+      { $0.settings.lingerMilliseconds <= 5000 }, { $0.faults.values.contains { $0.contains("wedge") } },
       { $0.faults.values.contains { $0.contains("divide") } },
     ]
     for isStory in stories {

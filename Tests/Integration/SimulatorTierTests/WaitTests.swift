@@ -44,7 +44,7 @@ import Testing
       self.updates = updates
       self.waited = waited
       seconds = result.end.seconds
-      certified = topology.quorums.nodeIDs.filter { simulation.certificates?.hasCertificate($0) == true }
+      certified = topology.quorums.nodeIDs.filter { topology.faults[$0] == nil && simulation.hasFinished($0) }
     }
 
     func misses(of worker: Int, afterSeconds start: Double = 0) -> Int {

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: byzsgd-joint-run-b6c4fb4d-979ac367
+  name: byzsgd-joint-run-b6c4fb4d-d72b9908
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha}
 immutable: true
 data:
@@ -51,7 +51,7 @@ data:
       start_grace_ms: 10000
       delta_ms: 500
       retry_ms: 250
-      linger_ms: 3000
+      linger_ms: 600000
       retained_steps: 3
       memory_check_every: 100
     checkpoint:
@@ -107,7 +107,7 @@ spec:
     - action: FailJob
       onExitCodes:
         operator: In
-        values: [3, 4, 64, 70]
+        values: [3, 4, 8, 64, 70]
     - action: Ignore
       onPodConditions:
       - {type: DisruptionTarget, status: "True"}
@@ -181,7 +181,7 @@ spec:
       volumes:
       - name: topology
         configMap:
-          name: byzsgd-joint-run-b6c4fb4d-979ac367
+          name: byzsgd-joint-run-b6c4fb4d-d72b9908
           items:
           - {key: program..helper.py, path: program/helper.py}
           - {key: program..program.py, path: program/program.py}
@@ -215,7 +215,7 @@ spec:
     - action: FailJob
       onExitCodes:
         operator: In
-        values: [3, 4, 64, 70]
+        values: [3, 4, 8, 64, 70]
     - action: Ignore
       onPodConditions:
       - {type: DisruptionTarget, status: "True"}
@@ -288,7 +288,7 @@ spec:
       volumes:
       - name: topology
         configMap:
-          name: byzsgd-joint-run-b6c4fb4d-979ac367
+          name: byzsgd-joint-run-b6c4fb4d-d72b9908
           items:
           - {key: program..helper.py, path: program/helper.py}
           - {key: program..program.py, path: program/program.py}

@@ -57,11 +57,11 @@ import Testing
         isAnswered = isAnswered || received.traits.name == answer?.traits.name
       }
     }
-    if case .done = answer { try links.send(.done, to: [.server(0)]) }
+    if case .done = answer { try links.send(.done([]), to: [.server(0)]) }
   }
 
   private func finish() throws {
-    try send(.vector(.momentum, step: 0, Vector(repeating: 0, count: 2)), awaiting: .done)
+    try send(.vector(.momentum, step: 0, Vector(repeating: 0, count: 2)), awaiting: .done([]))
   }
 
   /// Repeated reconnections are logged less and less often.

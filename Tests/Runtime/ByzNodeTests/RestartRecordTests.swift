@@ -30,7 +30,8 @@ import Testing
     for departures in [[NodeID.worker(3): 120, .server(1): 7], [:]] {
       state.departures = departures
       try record.note(departures: departures)
-      try record.persistGenerations(state.generations, hasCompleted: state.hasCompleted)
+      try record.persistGenerations(state.generations)
+      if state.hasCompleted { try record.persistCompletion() }
       #expect(try open().previous == state)
       state.hasCompleted = true
     }

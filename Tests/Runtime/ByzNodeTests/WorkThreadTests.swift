@@ -39,7 +39,7 @@ import Testing
   @Test func timersComeWhenTheyAreDue() {
     var timers = TimerQueue()
     #expect(timers.millisecondsToNext == nil && timers.takeDue().isEmpty)
-    timers.schedule(.linger, afterMilliseconds: 1_000_000)
+    timers.schedule(.ending, afterMilliseconds: 1_000_000)
     timers.schedule(.grace(.model, step: 2), afterMilliseconds: 0)
     timers.schedule(.retry(.momentum, step: 1), afterMilliseconds: -5)
     #expect(timers.millisecondsToNext == 0)

@@ -48,11 +48,11 @@ import Testing
     let directory = run["own"]
     let completed = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed)) })
     for signed in genuine.prefix(3) + [signature(by: 4, of: hostile), signature(by: 3, of: honest, generation: 1)] {
-      try directory.add(signed, toSignaturesOf: .server(0), in: topology)
+      try directory.add([signed], toSignaturesOf: .server(0), in: topology)
     }
     #expect(directory.finalModel(given: [:], in: topology) == .missing)
     #expect(directory.finalModel(given: completed, in: topology) == .uncertified)
-    try directory.add(genuine[3], toSignaturesOf: .worker(1), in: topology)
+    try directory.add([genuine[3]], toSignaturesOf: .worker(1), in: topology)
     #expect(directory.finalModel(given: completed.filter { $0.key.index < 3 }, in: topology) == .complete)
     // An attacker has the certificate, too.
     #expect(directory.finalModel(given: [.server(4): NodeOutcome(.completed)], in: topology) == .missing)
@@ -142,7 +142,7 @@ import Testing
   @Test func aPartnerCannotDisplaceOthersSignatures() throws {
     let directory = run["own"]
     let flood = (0..<40).map { signature(by: 4, of: $0.isMultiple(of: 2) ? honest : hostile, generation: $0 + 1) }
-    for signed in genuine + flood { try directory.add(signed, toSignaturesOf: .worker(0), in: topology) }
+    for signed in genuine + flood { try directory.add([signed], toSignaturesOf: .worker(0), in: topology) }
     // The directory of the partner's own server has forgeries of a later generation.
     let forged = (0..<5).map {
       SignedStatement(signature(by: $0, of: honest, generation: 3).statement, signature: flood[0].signature)

@@ -105,7 +105,10 @@ import Testing
     Case(
       testDescription: "no certificate", nodeOutcomes: [.server(0): .lost(nil), .server(1): .lost(nil)],
       finalModel: .uncertified, outcome: .uncertified,
-      reasons: ["too few servers have signed the final model; byzsgd export writes it without a certificate"],
+      reasons: [
+        "too few servers have signed one final model, since some are down, withhold their signatures, or have other "
+          + "models; resume the run with all honest servers, or export the model without a certificate"
+      ],
       lost: [.server(0), .server(1)]),
     Case(
       testDescription: "nodes say that they completed, and have no model", nodeOutcomes: [:], outcome: .failed,

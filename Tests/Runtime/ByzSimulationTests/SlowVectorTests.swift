@@ -28,7 +28,7 @@ import Testing
       }
     }
     #expect(result.violations.isEmpty)
-    #expect(requests <= 11 * vectors, "\(requests) requests for \(vectors) vectors")
+    #expect(requests <= 12 * vectors, "\(requests) requests for \(vectors) vectors")
     #expect(used.count == 7 && used.values.allSatisfy { $0 >= 5 * 12 * 3 / 4 }, "\(used)")
   }
 }

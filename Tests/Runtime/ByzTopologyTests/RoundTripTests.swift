@@ -96,7 +96,7 @@ import Testing
         start_grace_ms: 10000
         delta_ms: 500
         retry_ms: 250
-        linger_ms: 3000
+        linger_ms: 600000
         retained_steps: 3
       faults:
         server-4: reversed

@@ -18,7 +18,7 @@ import Testing
     let server = try node(.server(0), in: network)
     var worker = try node(.worker(0), in: network, terms: 2)
     func states() -> [LinkState?] { [server.view.own[worker.id]?.state, worker.view.own[server.id]?.state] }
-    try worker.send(.done, to: server.id)
+    try worker.send(.done([]), to: server.id)
     #expect(try run(server, worker) { states() == [.otherTerms, .otherTerms] })
     #expect(server.received.isEmpty)
     worker = try node(.worker(0), in: network)
@@ -39,8 +39,8 @@ import Testing
     #expect(try run(server, worker) { server.view.own[worker.id]?.state == .connected })
     let test = try node(.worker(0), in: network, isTest: true)
     #expect(try run(server, test) { test.view.own[server.id]?.state == .connected })
-    try server.send(.done, to: worker.id)
-    #expect(try run(server, worker, test) { worker.has(.done, from: server.id) })
+    try server.send(.done([]), to: worker.id)
+    #expect(try run(server, worker, test) { worker.has(.done([]), from: server.id) })
     #expect(test.received.isEmpty)
     #expect(server.reconnected.isEmpty)
   }

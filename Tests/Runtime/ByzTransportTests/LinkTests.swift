@@ -21,11 +21,12 @@ import Testing
     let values = Vector([.nan, -0.0, .infinity, 1, 2, 3, .leastNonzeroMagnitude, -5])
     try first.send(.vector(.model, step: 0, values), to: worker.id)
     try first.send(.vector(.gatherModel, step: 1, vector(2)), to: second.id)
-    try second.send(.done, to: worker.id, first.id)
+    try second.send(.done([]), to: worker.id, first.id)
     #expect(
       try run(first, second, worker) {
-        worker.has(.vector(.model, step: 0, values), from: first.id) && worker.has(.done, from: second.id)
-          && second.has(.vector(.gatherModel, step: 1, vector(2)), from: first.id) && first.has(.done, from: second.id)
+        worker.has(.vector(.model, step: 0, values), from: first.id) && worker.has(.done([]), from: second.id)
+          && second.has(.vector(.gatherModel, step: 1, vector(2)), from: first.id)
+          && first.has(.done([]), from: second.id)
       })
     try worker.send(.vector(.momentum, step: 0, vector(3)), to: first.id)
     #expect(try run(first, second, worker) { first.has(.vector(.momentum, step: 0, vector(3)), from: worker.id) })

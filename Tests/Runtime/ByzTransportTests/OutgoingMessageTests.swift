@@ -55,7 +55,7 @@ import Testing
       [VectorKind.model, .checkpoint].map { Message.forwarded($0, step: 0, vector, of: .server(server)) }
     }
     let others = [
-      Message.done, .ping(step: 0), .pong(step: 0), .left(step: 0), .hash(.model, step: 0, hash),
+      Message.done([]), .ping(step: 0), .pong(step: 0), .left(step: 0), .hash(.model, step: 0, hash),
       .hash(.gatherModel, step: 0, hash), .counts(MomentumCounts()), .resumption(ResumeVote(saved: [])),
       .generation(GenerationVote(GenerationRecord())),
     ]

@@ -35,10 +35,10 @@ import Testing
     let models = [.vector(.model, step: 0, Self.numbers), second]
     let momentums = (0..<2).map { Message.vector(.momentum, step: $0, vectors[$0]) }
     for model in models { try server.send(model, to: worker.id) }
-    for momentum in momentums + [.done] { try worker.send(momentum, to: server.id) }
+    for momentum in momentums + [.done([])] { try worker.send(momentum, to: server.id) }
     #expect(try run(server, worker) { worker.received.count == 2 && server.received.count == 4 })
     #expect(
-      worker.received.map(\.message) == models && server.received.dropFirst().map(\.message) == momentums + [.done])
+      worker.received.map(\.message) == models && server.received.dropFirst().map(\.message) == momentums + [.done([])])
     #expect(server.transport.counters.dropped.isEmpty && worker.transport.counters.dropped.isEmpty)
   }
 

@@ -54,15 +54,15 @@ import Testing
     try socket.set(ZMQ_PLAIN_USERNAME, to: secret(.server(1)).publicKey.linkKey.bytes)
     try socket.set(ZMQ_PLAIN_PASSWORD, to: #require(password))
     try socket.connect(to: network.address(of: 0))
-    try socket.send(frames: [network.codec(.server(1)).header(of: .done)])
+    try socket.send(frames: [network.codec(.server(1)).header(of: .done([]))])
     try #require(try run(server) { !server.received.isEmpty || !server.refused.isEmpty })
-    #expect(server.has(.done, from: .server(1)) == (client == 1 && listener == 0))
+    #expect(server.has(.done([]), from: .server(1)) == (client == 1 && listener == 0))
   }
 
   @Test func aNodeCannotClaimAnotherName() throws {
     let server = try network.node(.server(0))
     let impostor = try network.node(.server(1), secret: secret(.server(2)))
-    try impostor.send(.done, to: server.id)
+    try impostor.send(.done([]), to: server.id)
     #expect(try run(server, impostor) { server.dropped("server-2", "impostor") > 1 })
     #expect(server.received.isEmpty)
   }
@@ -77,7 +77,7 @@ import Testing
       network.codec(.server(0)), endpoints: [.server(0): Endpoint(address: "ipc://\(moved)/0")],
       keys: network.keys(of: .server(0)))
     let server = TestNode(.server(0), links, in: network)
-    try worker.send(.done, to: server.id)
-    #expect(try run(server, worker) { server.has(.done, from: worker.id) })
+    try worker.send(.done([]), to: server.id)
+    #expect(try run(server, worker) { server.has(.done([]), from: worker.id) })
   }
 }

@@ -90,7 +90,7 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
       try server.send(model, to: worker.id)
       #expect(try run(server, worker) { worker.has(model, from: server.id) })
     }
-    for message in [Message.request(.model, step: 7), .done] {
+    for message in [Message.request(.model, step: 7), .done([])] {
       try worker.send(message, to: server.id)
       #expect(try run(server, worker) { server.has(message, from: worker.id) })
     }
@@ -147,8 +147,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
       _ = try links.report(silentFor: .zero)
     }
     try server.send(.request(.momentum, step: 3), to: worker.id)
-    try server.send(.done, to: worker.id)
-    #expect(try run(worker) { worker.has(.done, from: server.id) })
+    try server.send(.done([]), to: worker.id)
+    #expect(try run(worker) { worker.has(.done([]), from: server.id) })
     #expect(!worker.has(.request(.momentum, step: 3), from: server.id))
     // Once the node has received it, it may request it again.
     #expect(try run(server) { !server.received.isEmpty })
@@ -162,8 +162,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
     let network = try TestNetwork(.ipc, dimension: 200_000)
     let server = try remoteServer(in: network)
     let worker = try network.node(.worker(0))
-    try worker.send(.done, to: server.id)
-    #expect(try run(server, worker) { server.has(.done, from: worker.id) })
+    try worker.send(.done([]), to: server.id)
+    #expect(try run(server, worker) { server.has(.done([]), from: worker.id) })
     let last = Message.vector(.momentum, step: 199, vector(199, count: 200_000))
     for step in 0..<200 {
       try worker.send(.vector(.momentum, step: step, vector(Float(step), count: 200_000)), to: server.id)
@@ -180,10 +180,10 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
     let request = Message.request(kind, step: step)
     while true {
       let requests = count(request)
-      let ends = count(.done)
+      let ends = count(.done([]))
       try server.send(request, to: peer.id)
-      try server.send(.done, to: peer.id)
-      try #require(try run(peer) { count(.done) > ends })
+      try server.send(.done([]), to: peer.id)
+      try #require(try run(peer) { count(.done([])) > ends })
       if count(request) == requests { return }
     }
   }
@@ -198,7 +198,7 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
     func model(_ step: Int) -> Message { .vector(.model, step: step, vector(Float(step), count: 200_000)) }
     // With R = 3, steps 3 and 6 share a slot.
     for receiver in [author, server] { try attacker.send(.request(.model, step: 3), to: receiver.id) }
-    try author.send(.done, to: server.id)
+    try author.send(.done([]), to: server.id)
     #expect(try run(server, author, attacker) { author.received.count == 1 && server.received.count == 2 })
     try author.send(model(3), to: attacker.id)
     #expect(try run(author, attacker) { attacker.has(model(3), from: author.id) })
@@ -215,7 +215,7 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
   /// The message is read together with the previous channel message, so the socket is not readable again.
   @Test func bufferedRecordsAreNotWaitedFor() throws {
     let codec = try TestNetwork(.ipc).codec(.server(0))
-    let message = ChannelMessage(.done, codec.with(node: .worker(0)), with: [.worker(0)])
+    let message = ChannelMessage(.done([]), codec.with(node: .worker(0)), with: [.worker(0)])
     let links = try RemoteLinks(
       codec, start: { try ScriptedProcess(on: $0, saying: [ChannelMessage(kind: .ready), message]) },
       setUp: { _ in [0] })

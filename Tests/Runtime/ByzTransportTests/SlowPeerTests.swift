@@ -63,8 +63,8 @@ import Testing
       try worker.poll()
       #expect(census.living.load(ordering: .relaxed) < 16, "step \(step)")
     }
-    try worker.send(.done, to: server.id)
-    #expect(try run(server, worker) { hasNewest(server, .momentum, 299) && server.has(.done, from: worker.id) })
+    try worker.send(.done([]), to: server.id)
+    #expect(try run(server, worker) { hasNewest(server, .momentum, 299) && server.has(.done([]), from: worker.id) })
     // Earlier ones were buffered by the system: a few of the 300, in order.
     let steps = steps(server, .momentum)
     #expect(steps.count < 64 && steps.last == 299 && steps == Set(steps).sorted(), "\(steps)")

@@ -46,14 +46,14 @@ import Testing
     server.send(header(newer))
     #expect(try run(worker) { worker.versions.map(\.name) == ["server-0"] })
     #expect(reason(for: .server(0), of: worker)?.contains("wire format \(newer) there") == true)
-    try worker.send(.done, to: .server(0))
+    try worker.send(.done([]), to: .server(0))
     var next: [UInt8]?
     #expect(
       try run(worker) {
         next = server.receive()
         return next != nil
       })
-    #expect(next == network.codec(.worker(0)).header(of: .done))
+    #expect(next == network.codec(.worker(0)).header(of: .done([])))
   }
 
   /// Earlier connections with another version do not matter.
@@ -67,8 +67,8 @@ import Testing
       withExtendedLifetime(previous) {}
     }
     let upgraded = try network.node(.worker(0))
-    try upgraded.send(.done, to: server.id)
-    #expect(try run(server, upgraded) { server.has(.done, from: .worker(0)) })
+    try upgraded.send(.done([]), to: server.id)
+    #expect(try run(server, upgraded) { server.has(.done([]), from: .worker(0)) })
     #expect(reason(for: .worker(0), of: server) == "is connected")
     #expect(server.dropped("worker-0", "tooOften") == 0)
   }

@@ -34,7 +34,7 @@ import Testing
     (0..<count).map { index in
       let element = Float(100 * round + 10 * index + node.index)
       return .vector(kind, step: 3 * round + index, Vector(repeating: element, count: dimension))
-    } + [kind == .momentum ? .request(.model, step: 3 * round) : .done]
+    } + [kind == .momentum ? .request(.model, step: 3 * round) : .done([])]
   }
 
   /// Runs all rounds as `node`. When it has received all `expected` messages of a round, in each sender's order, it

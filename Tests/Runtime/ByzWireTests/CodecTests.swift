@@ -28,7 +28,7 @@ import Testing
     (.hash(.model, step: 6, Statement.Hash(otherDigest)), .server(1), 4, 0, 1, [6, 0, 0, 0, 0, 0, 0, 0], 0),
     // Larger than any run, to show the byte order.
     (.request(.model, step: 0x0102_0304), .worker(0), 17, 1, 0, [4, 3, 2, 1, 0, 0, 0, 0], 0),
-    (.done, .worker(3), 32, 1, 3, [0, 0, 0, 0, 0, 0, 0, 0], 0),
+    (.done([]), .worker(3), 32, 1, 3, [0, 0, 0, 0, 0, 0, 0, 0], 0),
     (.counts(MomentumCounts()), .server(4), 35, 0, 4, [0, 0, 0, 0, 0, 0, 0, 0], 0),
   ]
 
@@ -37,7 +37,7 @@ import Testing
     message: Message, sender: NodeID, kind: UInt8, role: UInt8, index: UInt8, step: [UInt8], elements: UInt8
   ) {
     let magic: [UInt8] = [0x42, 0x59, 0x5A, 0x53]
-    var expected = magic + [14, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
+    var expected = magic + [15, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
     expected += step
     expected += [elements, 0, 0, 0, 0, 0, 0, 0]
     expected += digest
@@ -68,7 +68,7 @@ import Testing
   }
 
   @Test func refusalLayout() {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 14, 0, 64, 0, 3, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 15, 0, 64, 0, 3, 0, 0, 0]
     #expect(codec(.server(3)).refusalHeader == start + [UInt8](repeating: 0, count: 20) + digest)
   }
 
@@ -106,7 +106,7 @@ import Testing
   }
 
   @Test func helloLayout() throws {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 14, 0, 33, 1, 2, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 15, 0, 33, 1, 2, 0, 0, 0]
     #expect(codec(.worker(2)).hello == start + [UInt8](repeating: 0, count: 20) + digest)
     #expect(try decode([codec(.worker(2)).hello]) == .hello(claimed: .worker(2)))
   }
@@ -171,7 +171,7 @@ import Testing
     #expect([1, 16, 17, 79_510].map { WireFormat.maxFrameBytes(dimension: $0) } == [392, 392, 392, 318_040])
     #expect(WireFormat.headerLength == 64)
     #expect(WireFormat.digestLength == 32)
-    #expect(WireFormat.version == 14)
+    #expect(WireFormat.version == 15)
   }
 
   @Test(arguments: 0..<7) func noPeerCanClaimAnIDInAGap(index: Int) {
@@ -179,8 +179,8 @@ import Testing
     let gaps = ProtocolConfiguration(
       quorums: quorums, training: configuration.training, settings: ProtocolSettings(), rule: configuration.rule,
       dimension: 6)
-    let frame = FrameMemory(codec(.worker(index)).header(of: .done))
+    let frame = FrameMemory(codec(.worker(index)).header(of: .done([])))
     let read = try? Codec(node: .server(2), digest: digest, configuration: gaps).decode([frame.bytes], owner: frame)
-    #expect(read == ([1, 5].contains(index) ? .message(.done, claimed: .worker(index)) : nil))
+    #expect(read == ([1, 5].contains(index) ? .message(.done([]), claimed: .worker(index)) : nil))
   }
 }

@@ -9,7 +9,7 @@ import Testing
     of: .vector(.momentum, step: 7, Vector([1, 2, 3, 4, 5, 6])), from: .worker(4))
   private static let request = frames(of: .request(.model, step: 7), from: .worker(4))
   private static let modelHash = frames(of: .hash(.model, step: 7, Statement.Hash(otherDigest)), from: .server(2))
-  private static let done = frames(of: .done, from: .worker(4))
+  private static let done = frames(of: .done([]), from: .worker(4))
   private static let hello = [codec(.worker(4)).hello]
   private static let refusal = [codec(.worker(4)).refusalHeader, otherDigest]
 
@@ -53,7 +53,9 @@ import Testing
   }
 
   @Test func kind() {
-    let known: Set<UInt8> = [1, 2, 3, 4, 5, 6, 13, 16, 17, 18, 19, 20, 32, 33, 35, 36, 37, 38, 39, 40, 41, 42, 64]
+    let known: Set<UInt8> = [
+      1, 2, 3, 4, 5, 6, 13, 16, 17, 18, 19, 20, 21, 22, 32, 33, 35, 36, 37, 38, 39, 40, 41, 42, 64,
+    ]
     for kind in 0...UInt8.max where !known.contains(kind) {
       expect(.kind(kind), Self.changed(Self.request, at: 6, to: kind))
       expect(.kind(kind), Self.changed(Self.momentum, at: 6, to: kind))
@@ -61,7 +63,7 @@ import Testing
   }
 
   @Test func aNumberWhereThereIsNone() {
-    let done = frames(of: .done, from: .worker(4))
+    let done = frames(of: .done([]), from: .worker(4))
     for offset in 12..<16 { expect(.reserved, Self.changed(done, at: offset, to: 1)) }
   }
 

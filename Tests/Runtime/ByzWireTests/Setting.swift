@@ -96,7 +96,7 @@ extension SeededGenerator {
     case 0, 1: return .vector(kind(), step: step, vector())
     case 2, 3: return .request(kind(), step: step)
     case 4: return .hash(.model, step: step, modelHash())
-    default: return .done
+    default: return .done([])
     }
   }
 

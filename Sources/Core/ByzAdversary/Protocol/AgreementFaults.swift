@@ -206,10 +206,12 @@ struct ShutOut: Fault {
 }
 
 /// A server that sends only the hash of its model, even when it should send the model itself. It also withholds its
-/// signature of the final model.
+/// signature of the final model, and says that it is done without showing the certificate.
 struct WithheldModels: Fault {
   /// The probability that the hash is false.
   let falseShare: Float
+  /// The only node that gets the certificate, if any.
+  let confidant: NodeID?
   let seed: UInt64
 
   func rewrite(_ action: Action) -> [Action] {
@@ -219,7 +221,10 @@ struct WithheldModels: Fault {
       let hash = generator.uniform() < falseShare ? model.hash.complement : model.hash
       let naming = Action.send(.hash(kind, step: step, hash), to: receivers)
       return naming.restricted { kind == ($0.role == .worker ? .model : .gatherModel) }
-    case .send(.input, _), .send(.statements(.finalModel, _), _), .persistStatement:
+    case .send(.done, let receivers):
+      let bare = Action.send(.done([]), to: receivers)
+      return action.restricted { $0 == confidant } + bare.restricted { $0 != confidant }
+    case .send(.input, _), .send(.statements(.finalModel, _), _), .persistStatement, .persistResult:
       return []
     default:
       return [action]
@@ -259,11 +264,18 @@ extension FaultCatalogue {
     ) { ShutOut($0) },
     FaultDescription(
       "withheld-models", of: [.server],
-      [Parameter(name: "share", defaultValue: 0.5, explanation: "how often the hash is false", range: 0...1)],
+      [
+        Parameter(name: "share", defaultValue: 0.5, explanation: "how often the hash is false", range: 0...1),
+        .integer("shows", 0, in: 0...1000, "k > 0 shows the certificate to its k-th peer alone, servers first"),
+      ],
       traits: [.sendsHonestVectors],
       summary: "sends hashes, but never the models behind them",
       details: "Where servers agree on inputs, most of them send a worker only the hash of their model. This one does "
         + "so also in its turn and on request, and in gathers. It does not hand out its signature of the final model."
-    ) { WithheldModels(falseShare: $0.float("share"), seed: $0.seed) },
+    ) { setting in
+      let peers = [nil] + setting.configuration.quorums.peers(of: setting.node)
+      let confidant = peers.dropFirst(setting.integer("shows")).first ?? nil
+      return WithheldModels(falseShare: setting.float("share"), confidant: confidant, seed: setting.seed)
+    },
   ]
 }

@@ -55,7 +55,8 @@ struct Arbitrary: Fault {
           isRestarted: true, isComplaining: true))
     case .statements(let topic, let statements): .statements(topic, falsified(statements))
     case .increment(let step, let increment): .increment(step: step, distorted(increment))
-    case .request, .incrementRequest, .counts, .ping, .pong, .left, .done: message
+    case .done(let certificate): .done(certificate.isEmpty ? [] : falsified(certificate))
+    case .request, .incrementRequest, .counts, .ping, .pong, .left: message
     }
   }
 
@@ -113,6 +114,6 @@ struct Arbitrary: Fault {
       $0.sender == receiver.role && Message.request($0, step: 0).traits.senders.contains(node.role)
     }
     let choice = generator.index(below: kinds.count + 1)
-    return choice == kinds.count ? .done : .request(kinds[choice], step: generator.index(below: steps))
+    return choice == kinds.count ? .done([]) : .request(kinds[choice], step: generator.index(below: steps))
   }
 }

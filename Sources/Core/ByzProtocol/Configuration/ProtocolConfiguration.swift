@@ -15,8 +15,6 @@ package struct ProtocolConfiguration: Sendable {
     package var awaitsDecisions = true
     /// Whether servers wait for `GatherWitnesses` if the run `hasFewServers`.
     package var awaitsWitnesses = true
-    /// Whether nodes accept a median of fewer final models than a quorum, if these confirm it.
-    package var acceptsConfirmedMedians = true
     /// Whether a server puts a fetch off only for as long as a transfer can take.
     package var capsFetchDelay = true
     /// Where steps are fast, the longest pause between requests, as a multiple of `retry_ms` (`WaitPolicy`).
@@ -152,6 +150,7 @@ package struct ProtocolConfiguration: Sendable {
   private func steps(of message: Message) -> Int {
     switch message {
     case .vector(.model, _, _), .forwarded(.model, _, _, _), .request(.model, _), .incrementRequest: modelSteps
+    case .vector(.finalModel, _, _), .request(.finalModel, _): modelSteps
     default: training.steps
     }
   }
@@ -163,12 +162,9 @@ package struct ProtocolConfiguration: Sendable {
   /// fewer than the 2 f_ps + 1 honest servers that a median needs, and two quorums may share fewer than that.
   package var hasFewServers: Bool { agreesOnInputs && quorums.servers.count <= 4 * quorums.servers.byzantine }
 
-  /// Whether a node that has waited in vain for a quorum of final models accepts fewer that confirm their median.
-  var acceptsConfirmedMedians: Bool { hasFewServers && hooks.acceptsConfirmedMedians }
-
   /// Whether nodes forward other nodes' vectors of `kind`.
   package func forwards(_ kind: VectorKind) -> Bool {
-    areVectorsSigned && kind != .momentum && (kind != .gatherModel || hasFewServers)
+    areVectorsSigned && (kind == .model || kind == .checkpoint || kind == .gatherModel && hasFewServers)
   }
 
   func saves(at step: Int) -> Bool {

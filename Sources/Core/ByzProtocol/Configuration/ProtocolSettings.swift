@@ -14,7 +14,7 @@ package struct ProtocolSettings: Hashable, Sendable {
   package var deltaMilliseconds: Int
   /// The shortest interval at which a waiting node repeats its requests.
   package var retryMilliseconds: Int
-  /// How long a node that has reached the last step serves the others.
+  /// How long a node that has its result serves the others.
   package var lingerMilliseconds: Int
   /// R: the number of recent steps whose vectors a node keeps for others.
   package var retainedSteps: Int
@@ -29,7 +29,8 @@ package struct ProtocolSettings: Hashable, Sendable {
   package init(
     kind: ProtocolKind = .paper, graceMilliseconds: Int = maxGraceMilliseconds, startGraceMilliseconds: Int = 10_000,
     deltaMilliseconds: Int = 500,
-    retryMilliseconds: Int = 250, lingerMilliseconds: Int = 3_000, retainedSteps: Int = 3, checkpointEvery: Int = 100
+    retryMilliseconds: Int = 250, lingerMilliseconds: Int = 600_000, retainedSteps: Int = 3,
+    checkpointEvery: Int = 100
   ) {
     self.kind = kind
     graceShare = kind == .agreed ? 4 : 0.25
@@ -78,8 +79,8 @@ package struct ProtocolSettings: Hashable, Sendable {
         + "four times this. Where steps take longer than this and 250 ms, a node waits for about a step instead."),
     .integer(
       "linger_ms", \.lingerMilliseconds, in: 0...maxWait,
-      "How long a node stays after its last step, to answer nodes that have not finished yet. Servers [stay longer]"
-        + "(../concepts/protocol.md#the-end-of-a-run) while workers may lack the final model."),
+      "How long a node [serves the final model](../concepts/protocol.md#the-end-of-a-run) to peers that lack it. The "
+        + "default of ten minutes lets a host reboot. A launcher that has all nodes has a default of 15 seconds."),
     .integer(
       "retained_steps", \.retainedSteps, in: 2...1000, scope: .shared,
       "The number of recent steps whose vectors a node keeps, so that slower nodes can still ask for them."),

@@ -30,20 +30,17 @@ struct Departures {
     inherited.remove(peer)
   }
 
-  /// Records a message from `peer`. Returns whether it shows that an `inherited` departure no longer holds: a peer that
-  /// is still running when a new generation begins takes part again.
-  mutating func hear(_ message: Message, from peer: NodeID) -> Bool {
+  /// Records a message from `peer`. A request shows that an `inherited` departure no longer holds: a peer that is still
+  /// running when a new generation begins takes part again.
+  mutating func hear(_ message: Message, from peer: NodeID) {
     if !message.isFarewell { unheard.remove(peer) }
-    guard case .request = message else { return false }
-    return inherited.remove(peer) != nil
+    if case .request = message, inherited.remove(peer) != nil { forget(peer) }
   }
 
   /// Forgets that `peer` has left, because it has sent a vector of `step` or, with nil, may have been restarted. A peer
-  /// that is still leaving says so again. Returns whether there was something to forget.
-  mutating func forget(_ peer: NodeID, seenAt step: Int? = nil) -> Bool {
-    guard let left = steps[peer], step ?? left >= left else { return false }
-    steps[peer] = nil
-    return true
+  /// that is still leaving says so again.
+  mutating func forget(_ peer: NodeID, seenAt step: Int? = nil) {
+    if let left = steps[peer], step ?? left >= left { steps[peer] = nil }
   }
 
   /// The peers of `role` that take no part in `step`; by default all that have left.

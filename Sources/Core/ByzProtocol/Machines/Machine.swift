@@ -1,8 +1,9 @@
 // ByzProtocol has the training protocol of servers and workers, written as state machines. A `Machine` takes an `Event`
 // and returns `Action`s, which its caller performs. In each step, a `WorkerMachine` computes a gradient at the servers'
 // model and sends them its momentum, and a `ServerMachine` aggregates the momentums and updates its model.
-// `GenerationMachine` wraps either one to recover from restarts, and `SigningMachine` to control what it signs.
-// `Message` lists what nodes send each other, and `ProtocolConfiguration` describes the run. The invariants are:
+// `GenerationMachine` wraps either one to recover from restarts, `SigningMachine` to control what it signs, and
+// `Ending` to end the run with a certificate. `Message` lists what nodes send each other, and `ProtocolConfiguration`
+// describes the run. The invariants are:
 //
 // - Machines are deterministic. They have no sockets and no clock, so the simulator runs the same code as real nodes.
 // - No peer's message is trusted. An invalid one is dropped and counted (`Rejection`).
@@ -41,13 +42,14 @@ import ByzNumerics
 ///     }
 ///
 /// A node's machine has layers, each of which wraps the one before it. `ProtocolConfiguration.honestMachine` builds
-/// the first three.
+/// the first four.
 ///
 /// 1. `ServerMachine` or `WorkerMachine` trains.
 /// 2. `GenerationMachine` replaces that machine when the run continues after restarts.
 /// 3. `SigningMachine` decides what the node may sign. It is outside, since what a node has signed outlives a
 ///    generation.
-/// 4. The faults of a Byzantine node rewrite all of their actions.
+/// 4. `Ending` gets the final model and its certificate, serves them, and ends the node.
+/// 5. The faults of a Byzantine node rewrite all of their actions.
 ///
 /// No requirement has a default, so a wrapper that forgets to forward one does not compile.
 package protocol Machine: Sendable {
@@ -86,6 +88,8 @@ package enum Event: Sendable {
   indirect case saved(Checkpoint)
   /// The node has lost its record of what it signed, so it must not sign some or all vectors of this generation.
   case cannotSign
+  /// These f_ps + 1 or more servers have signed this final model in the server's generation (`Ending`).
+  indirect case vouched(Vector, by: [NodeID])
   /// The given node is proven to have equivocated.
   case convicted(NodeID)
   /// The link to this peer was replaced. Earlier messages may be lost.
@@ -115,8 +119,8 @@ package enum Timer: Hashable, Sendable {
   case resume
   /// The vote about generations must be sent again.
   case generation
-  /// A node that reached the last step has served the others for long enough.
-  case linger
+  /// The messages about the end of the run must be sent again, and its deadlines checked.
+  case ending
   /// A timer of a faulty node.
   case fault(Int)
 }
@@ -128,7 +132,7 @@ package enum Timer: Hashable, Sendable {
 /// 1. What an action persists must be on disk before the next action, so that a restarted node knows what it
 ///    may have signed and said.
 /// 2. `convict` comes before the proof is sent, so that the node can always send it again.
-/// 3. `save` may complete at any time, except for the last step.
+/// 3. `save` may complete at any time, except with the final model.
 /// 4. `enter`, `diverge` and `finish` come last.
 package enum Action: Sendable {
   /// Send the message to each of these nodes. If a peer does not read, a newer message replaces an older one
@@ -145,10 +149,10 @@ package enum Action: Sendable {
   indirect case report(Report)
   /// Handle the end of this node's training: it has the final model, or nodes have left the run early.
   case notify(Notice)
-  /// Write the checkpoint to disk. Nothing waits for it, unless it is of the last step.
+  /// Write the checkpoint to disk. Nothing waits for it, unless it has the final model.
   indirect case save(Checkpoint)
   /// Tell the operator.
-  indirect case warn(ResumeWarning)
+  indirect case warn(OperatorWarning)
   /// Persist the state that the node needs after a restart, such as its generation.
   indirect case persistGenerations(CrossGenerationState.Durable)
   /// Move the links to this generation, cancel all timers except those of faults, and write the checkpoints to disk.
@@ -158,8 +162,12 @@ package enum Action: Sendable {
   /// Persist a limit below which this node may sign vectors. After a restart it signs nothing below that limit, so it
   /// cannot contradict itself (`SigningGuard`).
   case persistSigningLimit(below: SigningPosition)
-  /// Persist a signed statement: either the first one known from its author, or a signature of a final model.
+  /// Persist a signed statement: either the first one known from its author, or the node's own of its final
+  /// model.
   case persistStatement(SignedStatement)
+  /// Persist that the final model just saved is the node's result, with this certificate. That is empty in a run
+  /// without certificates.
+  case persistResult([SignedStatement])
   /// Persist this proof that a node has equivocated.
   case convict(Evidence)
   /// Count the message just received from this peer as dropped.
@@ -199,7 +207,7 @@ package enum Report: Sendable {
     step: Int, parameters: Vector, contributors: [NodeID], selected: [NodeID], sample: AggregationSample? = nil)
   /// A restarted server continues from its own checkpoint of `step`.
   case resumed(step: Int, parameters: Vector)
-  /// A server that fell behind adopted the median of the models of `contributors`.
+  /// A server that fell behind adopted the median of the models of `contributors`, or the final model that they signed.
   case adopted(step: Int, parameters: Vector, contributors: [NodeID])
   /// A worker computed a gradient at the median of the models of `contributors`, or at the one that it pulled. In some
   /// steps, `distances` holds each model's distance from the median, relative to the median's norm.

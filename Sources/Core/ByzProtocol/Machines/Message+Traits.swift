@@ -66,6 +66,8 @@ extension Message {
       Traits("model", from: .servers, to: .all, slot: .vector(.model, step: step))
     case .vector(.momentum, let step, _):
       Traits("momentum", from: .workers, to: .servers, slot: .vector(.momentum, step: step))
+    case .vector(.finalModel, let step, _):
+      Traits("finalModel", from: .all, to: .all, slot: .vector(.finalModel, step: step), crossesGenerations: true)
     case .vector(let kind, let step, _):
       Traits(
         kind == .checkpoint ? "checkpoint" : "gatherModel", from: .servers, to: .servers,
@@ -85,6 +87,7 @@ extension Message {
     case .request(.momentum, _): Traits("momentumRequest", from: .servers, to: .workers)
     case .request(.gatherModel, _): Traits("gatherModelRequest", from: .servers, to: .servers)
     case .request(.checkpoint, _): Traits("checkpointRequest", from: .servers, to: .servers)
+    case .request(.finalModel, _): Traits("finalModelRequest", from: .all, to: .all, crossesGenerations: true)
 
     case .agreement(let message):
       Traits(
@@ -110,7 +113,8 @@ extension Message {
     case .counts: Traits("counts", from: .servers, to: .workers, size: MomentumCounts.length)
     case .left: Traits("left", from: .all, to: .all)
     // A node that has completed the run has done so for good.
-    case .done: Traits("done", from: .all, to: .all, crossesGenerations: true)
+    case .done(let certificate):
+      Traits("done", from: .all, to: .all, size: SignedStatement.length * certificate.count, crossesGenerations: true)
     }
   }
 

@@ -11,6 +11,9 @@ package enum VectorKind: UInt8, CaseIterable, Sendable {
   case gatherModel = 3
   /// theta_t, saved before all servers stopped: sent to servers that lack it, so that all can resume.
   case checkpoint = 4
+  /// The model after the last step, from any node that has it, in any generation (`Ending`). It is not signed: the
+  /// receiver compares it with the servers' signatures, or takes a median.
+  case finalModel = 5
 
   /// The role of the nodes that make such vectors.
   package var sender: Role { self == .momentum ? .worker : .server }
@@ -28,7 +31,7 @@ package enum StatementTopic: UInt8, CaseIterable, Sendable {
   /// The reply to `incarnation`: the first statement that the sender knows of the receiver, or the sender's own
   /// incarnation if it lost its records.
   case firstStatement = 3
-  /// A server's signatures of its final model (`FinalSignatures`).
+  /// A server's signature of its final model (`FinalSignatures`).
   case finalModel = 4
 }
 
@@ -78,8 +81,9 @@ package enum Message: Hashable, Sendable {
   indirect case counts(MomentumCounts)
   /// The sender takes no part in `step` and later ones (`Departures`).
   case left(step: Int)
-  /// The sender needs nothing more: it reached the last step, or is a worker whose servers have stopped.
-  case done
+  /// The sender needs nothing more: it has the final model with this certificate. That is empty in a run without
+  /// certificates, and from a worker whose servers have stopped.
+  case done([SignedStatement])
 
   /// The step of the vector or hash that is sent or requested, or in which the message is sent.
   package var step: Int? {
@@ -106,11 +110,12 @@ package enum Message: Hashable, Sendable {
   /// The hash of the message's vector, or the hash that is sent instead of a vector.
   var vectorHash: Statement.Hash? { if case .hash(_, _, let hash) = self { hash } else { vector?.hash } }
 
-  /// The step of the sender's own vector or hash, for which it must never sign a different one. Nil for checkpoints and
-  /// all other messages.
+  /// The step of the sender's own vector or hash, for which it must never sign a different one. Nil for checkpoints,
+  /// final models and all other messages.
   package var committedStep: Int? {
     switch self {
-    case .vector(let kind, let step, _), .hash(let kind, let step, _): kind == .checkpoint ? nil : step
+    case .vector(.checkpoint, _, _), .hash(.checkpoint, _, _), .vector(.finalModel, _, _): nil
+    case .vector(_, let step, _), .hash(_, let step, _): step
     default: nil
     }
   }
@@ -118,6 +123,7 @@ package enum Message: Hashable, Sendable {
   /// What the author of the message's vector or hash signs; nil for messages that are never signed.
   package var subject: Statement.Subject? {
     switch self {
+    case .vector(.finalModel, _, _): nil
     case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _), .hash(let kind, let step, _):
       .vector(kind, step: step)
     default: nil

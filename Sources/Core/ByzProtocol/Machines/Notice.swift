@@ -2,8 +2,10 @@ import ByzNumerics
 
 /// How a node's part in a run ends.
 package enum Notice: Sendable, CustomStringConvertible {
-  /// A worker has the model after the last step, the median of the models of `contributors`.
+  /// A worker has the model after the last step, which `contributors` have signed, or of whose models it is the median.
   case finalModel(Vector, contributors: [NodeID])
+  /// The node has waited in vain for a certificate of its final model. `Action.finish` follows.
+  case uncertified
   /// This worker takes no part in `step` and later ones. It lingers, and `Action.finish` follows.
   case left(step: Int)
   /// This server lacks a quorum after these workers left at these steps. It keeps serving, and may continue. Its
@@ -16,7 +18,8 @@ package enum Notice: Sendable, CustomStringConvertible {
   package var description: String {
     switch self {
     case .finalModel(_, let servers):
-      "has the final model, the median of \(servers.map(\.description).joined(separator: ", "))"
+      "has the final model" + (servers.isEmpty ? "" : " of \(servers.map(\.description).joined(separator: ", "))")
+    case .uncertified: "gave up waiting for a certificate, since too few servers have signed one final model"
     case .left(let step): "left at step \(step), because its training loop has ended"
     case .stalled(let left): "stalled: \(Self.text(of: left))"
     case .stopped(let left): Self.text(of: left)

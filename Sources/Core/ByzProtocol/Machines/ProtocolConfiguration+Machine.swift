@@ -23,28 +23,17 @@ extension ProtocolConfiguration {
       let unused = checkpoints.first?.model ?? Vector(repeating: 0, count: dimension)
       return ServerMachine(id.index, self, model: unused, resuming: checkpoints, inheriting: state)
     }
-    var trainer =
+    let trainer =
       try id.role == .server && checkpoints == nil
       ? ServerMachine(id.index, self, model: initialModel(), inheriting: start.state)
       : resumed(checkpoints ?? [], start.state)
-    var signing = signing
     let newest = checkpoints?.max { $0.step < $1.step }
-    var result = signing.flatMap { FinalSignatures(of: id, self, $0).signedCheckpoint(among: checkpoints ?? []) }
-    // Without signatures, nothing records in which generation a server has completed, unless there was only one.
-    if signing == nil, previous?.generations.entered == 0, previous?.hasCompleted == true {
-      result = newest?.step == training.steps ? newest : nil
-    }
-    if var server = trainer as? ServerMachine, let model = result?.model {
-      server.previousResult = result
-      trainer = server
-      signing?.signedFinalModel = model
-    }
     var machine: any Machine = trainer
     // Agreement on a generation needs n_ps > 3 f_ps.
     if quorums.hasServerMajority {
       machine = GenerationMachine(trainer, self, start: start, newest: newest, makeMachine: resumed)
     }
     if let signing { machine = SigningMachine(machine, self, signing) }
-    return machine
+    return Ending(machine, self, signing, after: previous, newest: newest)
   }
 }

@@ -6,8 +6,7 @@ extension ServerMachine {
     if phase.isTraining { inputs.recordWait(of: time - now) }
     now = time
     service.replies.lateness = phase.isTraining ? inputs.waitPolicy.latenessForQuotas(at: now) : nil
-    if case .reconnected(let peer) = event { noteReturn(of: peer) }
-    if lingering.isOver { return [] }
+    if case .reconnected(let peer) = event { inputs.departures.forget(peer) }
     switch (phase, event) {
     case (.diverged, _):
       return []
@@ -20,10 +19,13 @@ extension ServerMachine {
         return [.reject(from: sender, rejection)]
       }
       inputs.hear(sender, at: now)
-      if inputs.departures.hear(message, from: sender) { noteReturn(of: sender) }
+      inputs.departures.hear(message, from: sender)
       return receive(message, from: sender)
     case (_, .saved(let checkpoint)):
       return claim(checkpoint)
+    case (.resuming, .vouched(let model, let signers)), (.collecting, .vouched(let model, let signers)),
+      (.gathering, .vouched(let model, let signers)):
+      return adopt(model, of: configuration.training.steps, from: signers)
     case (_, .timer(.inputs(let instance, let ended))):
       return (inputs.agreement?.end(ended, of: instance, at: now) ?? []) + advance()
     case (.collecting, .timer(inputs.wait.retryTimer)), (.gathering, .timer(inputs.wait.retryTimer)):
@@ -33,8 +35,6 @@ extension ServerMachine {
     case (.collecting, .timer(let timer)), (.gathering, .timer(let timer)):
       inputs.wait.end(timer)
       return advance()
-    case (.lingering, .timer(.linger)):
-      return lingering.end()
     case (.collecting, .reconnected(let peer)), (.gathering, .reconnected(let peer)):
       // Earlier messages may be lost.
       return (missing.contains(peer) ? ask([peer]) : [])
@@ -42,12 +42,11 @@ extension ServerMachine {
         + (peer.role == .server ? inputs.agreement?.ask([peer]) ?? [] : [])
     case (.resuming, .reconnected(let peer)):
       return peer.role == .server ? negotiateResumption(with: peer) : []
-    case (.lingering, .reconnected(let peer)):
-      return lingering.resendDone(to: peer)
     case (_, .convicted(let peer)):
-      return inputs.exclude(peer, at: now) + advance() + lingering.release(peer)
+      return inputs.exclude(peer, at: now) + advance()
     // Timers whose wait is over, and events for workers or faulty nodes.
-    case (_, .timer), (_, .gradient), (_, .left), (_, .start), (_, .overheard), (_, .restored), (_, .cannotSign):
+    case (_, .timer), (_, .gradient), (_, .left), (_, .start), (_, .overheard), (_, .restored), (_, .cannotSign),
+      (_, .vouched), (.lingering, .reconnected):
       return []
     }
   }
@@ -93,21 +92,20 @@ extension ServerMachine {
     case .pong(let step):
       inputs.agreement?.receivePong(of: step, from: sender, at: now)
       return []
-    case .request(.momentum, _), .counts, .increment, .forwarded, .statements, .generation:
+    case .request(.momentum, _), .counts, .increment, .forwarded, .statements, .generation,
+      .vector(.finalModel, _, _), .request(.finalModel, _), .done:
       // `rejection` drops the first three, which only workers get. The wrappers handle the rest.
       return []
     case .resumption(let vote):
       return receive(vote, from: sender)
     case .left(let step):
       inputs.departures.note(sender, leftAt: step)
-      return lingering.release(sender) + advance()
-    case .done:
-      return lingering.release(sender)
+      return advance()
     }
   }
 
   private mutating func receive(momentum: Vector, of step: Int, from sender: NodeID) -> [Action] {
-    noteReturn(of: sender, at: step)
+    inputs.departures.forget(sender, seenAt: step)
     switch inputs.take(momentum, of: step, from: sender, at: now) {
     case .late:
       // This momentum is too late to count, but it still requests a model.

@@ -5,10 +5,6 @@ extension ServerMachine {
 
   package func departure(of peer: NodeID) -> Int? { inputs.departures.steps[peer] }
 
-  mutating func noteReturn(of peer: NodeID, at step: Int? = nil) {
-    if inputs.departures.forget(peer, seenAt: step) { lingering.expect(peer) }
-  }
-
   /// Whether so many workers have left that this step cannot get a quorum.
   var haveTooManyWorkersLeft: Bool {
     guard case .collecting = phase, inputs.departures.areTooMany(of: .worker, at: step) else { return false }
@@ -49,7 +45,6 @@ extension ServerMachine {
   mutating func stop(after role: Role) -> [Action] {
     phase = .lingering
     progress.stage = .stopped
-    return [.notify(.stopped(left: inputs.departures.of(role)))]
-      + lingering.begin(saying: .left(step: step), forMilliseconds: inputs.waitPolicy.lingerMilliseconds)
+    return [.notify(.stopped(left: inputs.departures.of(role))), .send(.left(step: step), to: others + workers)]
   }
 }

@@ -31,13 +31,12 @@ extension ServerMachine {
     service.dropRequest(of: worker, upTo: kept.step)
     inputs.arrivals.modelSent(of: kept.step, to: worker, at: now)
     let reply = service.reply(delivery, of: kept.vector, step: kept.step, to: worker, at: now)
-    return reply.map { .send($0, to: [worker]) } + lingering.resendDone(to: worker)
+    return reply.map { .send($0, to: [worker]) }
   }
 
   mutating func serve(_ server: NodeID, gatherModelOf step: Int) -> [Action] {
     // If this server has not reached that gather, its model will go to all servers anyway.
-    guard let vector = service.gatherModels[step] else { return lingering.resendDone(to: server) }
+    guard let vector = service.gatherModels[step] else { return [] }
     return service.answer(server, with: [.vector(.gatherModel, step: step, vector)], at: now)
-      + lingering.resendDone(to: server)
   }
 }

@@ -161,7 +161,7 @@ extension ServerMachine {
       + move(to: next, with: result)
   }
 
-  /// Makes `model` the model of `step`, and starts that step. At the end of the run, the server lingers instead.
+  /// Makes `model` the model of `step`, and starts that step. The last step only has its model to send.
   mutating func move(to step: Int, with model: Vector) -> [Action] {
     let model = configuration.resources.sharedModel(model).spilled
     progress.stage = .training
@@ -173,19 +173,18 @@ extension ServerMachine {
     resumption.discard(upTo: step)
     inputs.momentums.inbox.want(step)
     inputs.gatherModels.inbox.want(configuration.nextGather(from: step))
-    if step == configuration.training.steps { return sendCounts() + linger() }
+    if step == configuration.training.steps { return sendCounts() + complete() }
     return sendCounts() + (configuration.saves(at: step) ? [.save(checkpoint)] : []) + scatter()
   }
 
-  private mutating func linger() -> [Action] {
+  private mutating func complete() -> [Action] {
     phase = .lingering
     progress.stage = .completed
     forgetOld()
     service.models.keep(model, of: step)
-    // Workers get the final model without a request: a slow one may ask only after this server has ended.
+    // Workers get the final model without a request.
     let receivers = workers.filter { inputs.departures.of(.worker)[$0] == nil }
-    return (receivers.isEmpty ? [] : [.send(.vector(.model, step: step, model), to: receivers)])
-      + lingering.begin(forMilliseconds: inputs.waitPolicy.lingerMilliseconds)
+    return receivers.isEmpty ? [] : [.send(.vector(.model, step: step, model), to: receivers)]
   }
 
   private mutating func sendCounts() -> [Action] {

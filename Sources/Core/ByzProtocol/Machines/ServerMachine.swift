@@ -54,10 +54,6 @@ package struct ServerMachine: TrainingMachine {
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
   var recentCheckpoints: [Checkpoint] = []
   var resumption: Resumption
-  /// The final model, if this server completed the run before it restarted. The server resumes from it, because slow
-  /// nodes still need that model and the server must not sign a different one.
-  var previousResult: Checkpoint?
-  var lingering: Lingering
   /// The last step in which this server has reported a stall.
   var stalledStep: Int?
 
@@ -83,8 +79,6 @@ package struct ServerMachine: TrainingMachine {
     service = ModelService(configuration)
     catchUp = CatchUp(configuration)
     recursion = MomentumRecursion(configuration.training, at: .server)
-    lingering = Lingering(for: others + workers)
-    for peer in state.durable.departures.keys { _ = lingering.release(peer) }
     // Servers that agree on inputs need equal rule memories. Restarted servers have lost theirs, so all start empty.
     ruleMemory = configuration.agreesOnInputs ? RuleMemory() : state.ruleMemory
     if checkpoints == nil { recentCheckpoints = [Checkpoint(step: 0, model: model)] } else { phase = .resuming }
@@ -109,6 +103,7 @@ package struct ServerMachine: TrainingMachine {
         || inputs.agreement?.holds(gatherModelOf: author, at: step) == true
     case .model: catchUp.models.holds(step, from: author)
     case .checkpoint: resumption.fetched.holds(step, from: author)
+    case .finalModel: false
     }
   }
 
@@ -167,7 +162,7 @@ package struct ServerMachine: TrainingMachine {
   mutating func gather(_ updated: Vector) -> [Action] {
     let own = configuration.resources.sharedModel(updated).spilled
     phase = .gathering(own: own)
-    progress.gatherStep = step
+    if step == 0 { progress.hasGatheredFirstStep = true }
     return exchange(own) + advance()
   }
 

@@ -29,8 +29,8 @@ package struct TrainingProgress: Sendable {
   var step: Int?
   /// The step of the checkpoint from which a server last resumed.
   var resumedStep: Int?
-  /// The step whose gather a server has last begun.
-  var gatherStep: Int?
+  /// Whether a server has begun a gather after step 0.
+  var hasGatheredFirstStep = false
   /// How long a server may wait for slower workers in this step; nil unless it has their quorum.
   var grace: Duration?
 }

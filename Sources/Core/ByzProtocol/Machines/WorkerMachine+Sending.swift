@@ -75,6 +75,6 @@ extension WorkerMachine {
   mutating func serve(_ server: NodeID, momentumOf step: Int) -> [Action] {
     // If the momentum does not exist yet, it will go to all servers anyway.
     let reply = momentums.vector(of: step).map { [Message.vector(.momentum, step: $0.step, $0.vector)] } ?? []
-    return replies.send(reply, to: server, at: now) + lingering.resendDone(to: server)
+    return replies.send(reply, to: server, at: now)
   }
 }

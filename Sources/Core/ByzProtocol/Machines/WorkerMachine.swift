@@ -6,7 +6,7 @@ import ByzNumerics
 /// The model is the coordinate-wise median of a quorum of servers' models. With agreement on inputs, most servers send
 /// only a hash, which the worker matches with another server's model. In a synchronous run, the worker uses a single
 /// server's model if the filters accept it (`WorkerMachine+Pulling.swift`). It completes the run only when it
-/// has the final model, the one after the last step, which is always a median.
+/// has the final model, the one after the last step. In a run with certificates, `Ending` gets that model instead.
 ///
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), section 3.2, Scatter; momentum at the worker after El-Mhamdi
 /// et al., ICLR 2021.
@@ -64,7 +64,6 @@ package struct WorkerMachine: TrainingMachine {
   var replies: ReplyThrottle
   var now = Duration.zero
   var computingSince = Duration.zero
-  var lingering: Lingering
   private var departures: Departures
   var filters: PullFilters
   private var counts: [NodeID: MomentumCounts] = [:]
@@ -98,7 +97,6 @@ package struct WorkerMachine: TrainingMachine {
     momentums = Retention(steps: configuration.settings.retainedSteps)
     replies = ReplyThrottle(
       configuration.settings, dimension: configuration.dimension, precision: configuration.training.precision)
-    lingering = Lingering(for: servers)
     departures = Departures(configuration.quorums)
     filters = PullFilters(configuration)
   }
@@ -136,14 +134,13 @@ package struct WorkerMachine: TrainingMachine {
 
   package mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
-    replies.lateness = lingering.hasBegun ? nil : waitPolicy.latenessForQuotas(at: now)
-    if case .reconnected(let peer) = event, departures.forget(peer) { lingering.expect(peer) }
-    if lingering.isOver { return [] }
+    replies.lateness = progress.stage != .training ? nil : waitPolicy.latenessForQuotas(at: now)
+    if case .reconnected(let peer) = event { departures.forget(peer) }
     switch (phase, event) {
     case (.diverged, _):
       return []
     case (.computing(let candidate), .left(let step)) where step == candidate.step:
-      return [.notify(.left(step: step))] + linger(.stopped, saying: .left(step: step))
+      return [.notify(.left(step: step))] + stop(saying: .left(step: step))
     case (.collecting, .start):
       waitPolicy.beginStep(at: now)
       return awaitQuorum() + ask(servers)
@@ -163,24 +160,19 @@ package struct WorkerMachine: TrainingMachine {
     case (.collecting, .timer(wait.retryTimer)):
       // Retry only when late: each request costs a whole model, and a hash may already be on its way.
       let defersRetry = configuration.agreesOnInputs && !waitPolicy.isLate(at: now)
-      if !defersRetry, hasConfirmedFinalModel { return estimate(at: configuration.training.steps) }
       return (defersRetry ? [] : ask(missing) + askForNewer()) + [waitPolicy.scheduleRetry(of: wait, at: now)]
     case (.pulling(let pull), .timer(let timer)) where timer == pull.timer:
       return endPullPart()
-    case (.lingering, .timer(.linger)):
-      return lingering.end()
     case (.collecting, .reconnected(let peer)):
       return missing.contains(peer) ? ask([peer]) : []
     case (.pulling(let pull), .reconnected(let peer)) where peer == pull.server:
       return missing.contains(peer) ? ask([peer]) : []
-    case (.lingering, .reconnected(let peer)):
-      return lingering.resendDone(to: peer)
     case (_, .convicted(let peer)):
       // Workers do not communicate with each other.
       return peer.role == .server ? exclude(peer) : []
     // Gradients and timers that are no longer needed, and events for servers or faulty nodes.
     case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard), (_, .restored),
-      (_, .cannotSign), (_, .saved):
+      (_, .cannotSign), (_, .saved), (_, .vouched):
       return []
     }
   }
@@ -189,7 +181,7 @@ package struct WorkerMachine: TrainingMachine {
   private mutating func exclude(_ server: NodeID) -> [Action] {
     models.exclude(server)
     pullFailureDetector.exclude(server)
-    return proceed() + lingering.release(server)
+    return proceed()
   }
 
   private mutating func receive(_ message: Message, from sender: NodeID) -> [Action] {
@@ -221,15 +213,13 @@ package struct WorkerMachine: TrainingMachine {
     case .counts(let received):
       counts[sender] = received
       return reportCounts()
-    case .incrementRequest, .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation:
+    case .incrementRequest, .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation, .done:
       // `rejection` drops what only servers get. The wrappers handle the rest.
       return []
     case .left(let step):
       departures.note(sender, leftAt: step)
-      guard !lingering.hasBegun, departures.areTooMany(of: .server) else { return lingering.release(sender) }
-      return lingering.release(sender) + [.notify(.stopped(left: departures.of(.server)))] + linger(.stopped)
-    case .done:
-      return lingering.release(sender)
+      guard progress.stage == .training, departures.areTooMany(of: .server) else { return [] }
+      return [.notify(.stopped(left: departures.of(.server)))] + stop(saying: .done([]))
     }
   }
 
@@ -243,10 +233,10 @@ package struct WorkerMachine: TrainingMachine {
     return [.report(.counted(step: nextStep, [id: median]))]
   }
 
-  private mutating func linger(_ stage: TrainingProgress.Stage, saying farewell: Message = .done) -> [Action] {
+  private mutating func stop(saying farewell: Message) -> [Action] {
     phase = .lingering
-    progress.stage = stage
-    return lingering.begin(saying: farewell, forMilliseconds: waitPolicy.lingerMilliseconds)
+    progress.stage = .stopped
+    return [.send(farewell, to: servers)]
   }
 
   private mutating func proceed() -> [Action] {
@@ -319,15 +309,6 @@ extension WorkerMachine {
     return asksAhead ? timers + chains.request(1, from: senders) : timers
   }
 
-  /// Whether the final models received so far prove that their median lies between honest values (`confirmMedian`).
-  /// With n_ps <= 4 f_ps, a full quorum may never arrive, because the nodes that could help a lagging server may have
-  /// exited. This median may differ from the model that gets the certificate.
-  private var hasConfirmedFinalModel: Bool {
-    configuration.acceptsConfirmedMedians
-      && models.inbox.vectors(of: configuration.training.steps).confirmMedian(
-        tolerating: configuration.quorums.servers.byzantine)
-  }
-
   /// Waits up to Delta for a newer quorum if an honest server is past the wanted step. That step's inputs are most
   /// likely decided, so computing its gradient would only make the worker late for the next. Returns nil if there is no
   /// need to wait.
@@ -347,7 +328,7 @@ extension WorkerMachine {
   private func hasAnswered(_ server: NodeID, at step: Int) -> Bool { models.inbox.hasAnswer(step, from: server) }
 
   /// Starts the gradient computation at the median of the models of `step`. After the last step, that median is the
-  /// final model, and the worker lingers.
+  /// final model, and the worker takes no further step.
   private mutating func estimate(at step: Int) -> [Action] {
     let vectors = models.inbox.vectors(of: step)
     let contributors = vectors.map(\.sender)
@@ -365,7 +346,9 @@ extension WorkerMachine {
     chains.rebase(on: parameters, of: step, from: vectors)
     models.inbox.want(step + 1)
     if step == configuration.training.steps {
-      return [.notify(.finalModel(parameters, contributors: contributors))] + linger(.completed)
+      phase = .lingering
+      progress.stage = .completed
+      return [.notify(.finalModel(parameters, contributors: contributors))]
     }
     return compute(
       Candidate(

@@ -37,7 +37,7 @@ struct QuorumCollector {
     case .momentum: quorums.workers.quorum
     // The quorum of a gather includes the server's own model.
     case .gatherModel: quorums.servers.quorum - 1
-    case .model, .checkpoint: quorums.servers.quorum
+    case .model, .checkpoint, .finalModel: quorums.servers.quorum
     }
   }
 

@@ -161,12 +161,6 @@ struct WaitPolicy {
     return stepTimes.median.map { (time - began) / $0 }
   }
 
-  /// How long a node serves others after the last step. On slow links, that is the time of a few steps.
-  var lingerMilliseconds: Int {
-    let minLinger = configuration.settings.lingerMilliseconds
-    return minLinger == 0 ? 0 : max(minLinger, Int((stepTimes.median ?? .zero) * 4 / .milliseconds(1)))
-  }
-
   func wait(for kind: VectorKind, step: Int) -> QuorumWait {
     let grace = waits.grace(for: kind, at: step)
     // After a restart, a server has seen only a part of its first step.
@@ -203,14 +197,10 @@ struct WaitPolicy {
   /// most `maxRetryFactor` times that.
   ///
   /// Requests that have not helped so far will hardly help now. Each step begins with short pauses again, so attackers
-  /// that delay a step cannot affect later ones. A node that is behind still asks three times while others linger.
+  /// that delay a step cannot affect later ones.
   private func backedOffMilliseconds(after elapsed: Duration) -> Int {
     let shortest = configuration.settings.retryMilliseconds
-    // With signatures, a server asks one worker after the other, and f_w of them may be silent.
-    let requestCount = 3 + (configuration.areVectorsSigned ? configuration.quorums.workers.byzantine : 0)
-    let maxPause = min(
-      configuration.hooks.maxRetryFactor * shortest, configuration.settings.lingerMilliseconds / requestCount)
-    return max(shortest, min(Int(elapsed / .milliseconds(1)), maxPause))
+    return max(shortest, min(Int(elapsed / .milliseconds(1)), configuration.hooks.maxRetryFactor * shortest))
   }
 
   /// The time until a node repeats its requests, if that is longer than `retry_ms`.

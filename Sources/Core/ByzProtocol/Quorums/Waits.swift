@@ -1,5 +1,5 @@
 /// The timeouts of a protocol, in milliseconds. "Wait 1" to "Wait 13" refer to the table in
-/// `Documentation/concepts/protocol.md`. The table's last two waits are in `StallTimeout` and `Lingering`.
+/// `Documentation/concepts/protocol.md`. The table's last two waits are in `StallTimeout` and `Ending`.
 struct Waits {
   /// The length of a grace period: a fixed time, or `share` times the time that the step took to reach its quorum,
   /// whichever is longer. Peers that always send at the last moment therefore slow a run by a fixed factor, on fast and
@@ -46,7 +46,7 @@ struct Waits {
   /// The gather of step 0 has no longer wait, since it comes after those that have given processes time to start.
   func grace(for kind: VectorKind, at step: Int) -> Grace {
     switch kind {
-    case .model, .checkpoint: step == 0 ? firstModels : models
+    case .model, .checkpoint, .finalModel: step == 0 ? firstModels : models
     case .momentum: step == 0 ? firstMomentums : momentums
     case .gatherModel: gatherModels
     }

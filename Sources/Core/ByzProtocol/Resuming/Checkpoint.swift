@@ -4,7 +4,7 @@ import ByzNumerics
 package struct Checkpoint: Sendable {
   /// t: the step to continue from.
   package let step: Int
-  /// The server's model theta_t; nil for a worker.
+  /// The model theta_t. A worker has only the final one.
   package let model: Vector?
   /// The node's momentum m after step t - 1; nil for zeros.
   package let momentum: Vector?

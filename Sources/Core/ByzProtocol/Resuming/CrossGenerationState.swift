@@ -14,8 +14,8 @@ package struct CrossGenerationState: Sendable {
     /// have ended, and cannot say so again. An entry lives until its peer takes part again, or the server ends
     /// because too many have left.
     package var departures: [NodeID: Int] = [:]
-    /// Whether a server has reached the last step. Its checkpoint of that step does not show this, since it may be from
-    /// a run with other settings. Lives as long as the run.
+    /// Whether the node has its result, in a run without certificates. Its checkpoint of the last step does not show
+    /// this, since it may be from a run with other settings. `Action.persistResult` sets it for good.
     package var hasCompleted = false
 
     package init(generations: GenerationRecord = GenerationRecord()) { self.generations = generations }
@@ -25,12 +25,6 @@ package struct CrossGenerationState: Sendable {
   /// The peers proven to have equivocated. Lives as long as the run: `SigningMachine` tells each new process of the
   /// proofs on the disk.
   var convicted: [NodeID] = []
-  /// The nodes that have completed the run or left it. Lives as long as the process. The next one learns it from
-  /// `departures`, and from the peers that still linger.
-  var finished: Set<NodeID>
-  /// The node's last checkpoint, if it has one, from when it completed the run; nil until then. Lives as long as the
-  /// run at a server, and as long as the process at a worker.
-  var result: [Checkpoint]?
   /// What a server's rule has learned about the workers, which attackers could otherwise erase by causing generations.
   /// Lives as long as the process, since it has a vector for each worker. During a generation the machine has the only
   /// copy, so that it can change these vectors in place.
@@ -41,8 +35,5 @@ package struct CrossGenerationState: Sendable {
   var interruptedTime = Duration.zero
 
   /// The state of a new process, which has found `durable` on its disk.
-  package init(_ durable: Durable = Durable()) {
-    self.durable = durable
-    finished = Set(durable.departures.keys)
-  }
+  package init(_ durable: Durable = Durable()) { self.durable = durable }
 }

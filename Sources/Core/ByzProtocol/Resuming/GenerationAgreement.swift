@@ -19,6 +19,7 @@ struct GenerationAgreement {
     /// When its complaint about `record.entered` last arrived; nil if it was withdrawn.
     var complainedAt: Duration?
     var isLingering = false
+    var votedAt: Duration?
   }
 
   private(set) var record: GenerationRecord
@@ -48,6 +49,7 @@ struct GenerationAgreement {
   /// - Precondition: `sender` is a peer of this node.
   mutating func note(_ vote: GenerationVote, from sender: NodeID, at time: Duration) {
     var peer = self[sender]
+    peer.votedAt = time
     if vote.record.entered >= peer.record.entered {
       if vote.isRestarted { peer.restartedIn = vote.record.entered }
       peer.complainedAt = vote.isComplaining ? time : nil
@@ -74,6 +76,11 @@ struct GenerationAgreement {
   var hasWorkers: Bool {
     let present = workers.count { $0.record.entered >= record.entered }
     return record.entered == 0 || present >= quorums.workersForGeneration
+  }
+
+  /// Whether enough workers for a step have voted since `time`, and so have not exited.
+  func hasWorkers(since time: Duration) -> Bool {
+    workers.count { $0.votedAt.map { $0 >= time } == true } >= quorums.workersForGeneration
   }
 
   /// Whether `peer` may not know yet what this node knows.

@@ -10,7 +10,7 @@
 /// A server *complains*, that is, votes to end the generation, if it has completed no step for a while (`StallTimeout`)
 /// and some node *claims* to have restarted in this generation. A node keeps up its claim until the generation ends,
 /// because the run may yet need the state that it lost. A run without restarts and attackers sends none of these
-/// messages.
+/// messages. A server that has completed the run and gets no certificate claims a restart itself (`Ending`).
 ///
 /// `Documentation/guides/resuming.md` has the argument.
 package struct GenerationMachine: Machine {
@@ -63,7 +63,6 @@ package struct GenerationMachine: Machine {
   private var state: CrossGenerationState
   private var agreement: GenerationAgreement
   private var stallTimeout: StallTimeout
-  private var completion: Completion
   private var now = Duration.zero
 
   // These begin anew in each generation.
@@ -88,21 +87,15 @@ package struct GenerationMachine: Machine {
     state = start.state
     agreement = GenerationAgreement(of: id.role, from: state.durable.generations, in: configuration)
     stallTimeout = StallTimeout(configuration, highestStep: newest?.step ?? 0)
-    completion = Completion(of: id, in: configuration)
     standing =
       switch start {
       case .first: .intact
       case .unknown: .uncertain(witnesses: [])
       case .restart: .restarted
       }
-    if state.durable.hasCompleted, let newest, newest.step == configuration.training.steps {
-      state.result = [newest]
-    }
   }
 
-  package var checkpoints: [Checkpoint] {
-    completion.stage == .lingering ? machine.checkpoints : state.result ?? machine.checkpoints
-  }
+  package var checkpoints: [Checkpoint] { machine.checkpoints }
 
   package func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     machine.holds(kind, of: step, by: author)
@@ -122,13 +115,10 @@ package struct GenerationMachine: Machine {
 
   package mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
-    if case .received(let message, let sender, _) = event, peers.contains(sender) {
-      completion.hear(message, from: sender, at: time)
-    }
     switch event {
     case .start:
       stallTimeout.restart(at: time)
-      return (standing == .restarted ? announce() : []) + completion.begin(with: state) + process(event)
+      return (standing == .restarted ? announce() : []) + process(event)
     case .restored(let checkpoints):
       return resume(from: checkpoints)
     case .cannotSign:
@@ -136,21 +126,16 @@ package struct GenerationMachine: Machine {
     case .received(.generation(let vote), let sender, _):
       return receive(vote, from: sender)
     case .received(let message, let sender, _):
-      if message.isFarewell, peers.contains(sender) { state.finished.insert(sender) }
       return showsLostRecord(message, from: sender)
         ? claimRestart() + process(event, of: sender) : process(event, of: sender)
     case .timer(.generation):
       return tick()
-    case .timer(.linger) where state.result != nil:
-      let isStalled = stallTimeout.isOver(at: time, grace: machine.progress.grace)
-      return completion.endWait(state, knowsOfRestart: knowsOfRestart, isStalled: isStalled, at: time)
-        ?? process(event)
     case .reconnected(let peer):
       return (voting == .dormant ? [] : sendVote(to: [peer], isWaiting: true)) + process(event, of: peer)
     case .convicted(let peer):
       state.convicted.append(peer)
       return process(event)
-    case .saved, .gradient, .left, .timer, .overheard:
+    case .saved, .gradient, .left, .timer, .overheard, .vouched:
       return process(event)
     }
   }
@@ -165,18 +150,17 @@ package struct GenerationMachine: Machine {
     }
     var preceding: [Action] =
       switch progress.stage {
-      case previous.stage, .training: []
+      case previous.stage, .training, .stopped: []
       // Without a claim no server would complain, and this generation would never end.
       case .unableToResume: claimRestart()
-      case .stopped, .completed: completion.noteEnd(of: machine, &state)
+      case .completed: id.role == .server ? startWatching() : []
       }
     // Attackers can use up the grace periods of the first step. Its gather must not then count as a stall.
-    if progress.resumedStep != previous.resumedStep || progress.gatherStep != previous.gatherStep {
+    if progress.resumedStep != previous.resumedStep || progress.hasGatheredFirstStep != previous.hasGatheredFirstStep {
       stallTimeout.restart(at: now)
     }
     if let step = progress.step, step != previous.step { stallTimeout.reach(step, at: now) }
     let hasProgressed = progress.step != previous.step || progress.resumedStep != previous.resumedStep
-    if hasProgressed { completion.noteProgress() }
     if hasProgressed, voting == .complaining {
       voting = .watching
       preceding += sendVote(to: peers)
@@ -186,20 +170,13 @@ package struct GenerationMachine: Machine {
 
   /// Passes an event to the machine by which `peer` may have left or returned.
   private mutating func process(_ event: Event, of peer: NodeID) -> [Action] {
-    var actions = process(event)
+    let actions = process(event)
     let step = machine.departure(of: peer)
     guard step != state.durable.departures[peer] else { return actions }
     state.durable.departures[peer] = step
     writesForPeer[peer, default: 0] += 1
     guard writesForPeer[peer, default: 0] <= Self.maxWritesForPeer else { return actions }
-    let write = Action.persistGenerations(state.durable)
-    // If the event completed the run, `actions` already has a write that lacks this change. Replace it in place,
-    // because it must follow the write of the checkpoint.
-    guard let index = actions.firstIndex(where: { if case .persistGenerations = $0 { true } else { false } }) else {
-      return [write] + actions
-    }
-    actions[index] = write
-    return actions
+    return [.persistGenerations(state.durable)] + actions
   }
 
   private mutating func resume(from checkpoints: [Checkpoint]) -> [Action] {
@@ -211,8 +188,7 @@ package struct GenerationMachine: Machine {
     voting = .dormant
     writesForPeer = [:]
     stallTimeout.restart(at: now)
-    let waiting = completion.begin(with: state)
-    var actions = announce() + waiting + process(.start)
+    var actions = announce() + process(.start)
     for peer in state.convicted { actions += process(.convicted(peer)) }
     return actions
   }
@@ -229,7 +205,7 @@ extension GenerationMachine {
     var vote = GenerationVote(
       agreement.record, isRestarted: standing == .restarted, isComplaining: voting == .complaining,
       isWaiting: isWaiting)
-    vote.isLingering = completion.stage == .lingering
+    vote.isLingering = hasStopped
     return receivers.isEmpty ? [] : [.send(.generation(vote), to: receivers)]
   }
 
@@ -261,39 +237,39 @@ extension GenerationMachine {
   private mutating func receive(_ vote: GenerationVote, from sender: NodeID) -> [Action] {
     guard peers.contains(sender) else { return [.reject(from: sender, .unexpected)] }
     let hadWorkers = agreement.hasWorkers
-    let knewOfRestart = knowsOfRestart
     agreement.note(vote, from: sender, at: now)
-    // A node that returns after the last step first gets time to fetch the final model.
-    if completion.stage == .lingering, !knewOfRestart, knowsOfRestart { stallTimeout.restart(at: now) }
     if !hadWorkers, agreement.hasWorkers { stallTimeout.restart(at: now) }
     return (vote.isWaiting ? sendVote(to: [sender]) : []) + startWatching() + decide()
   }
 
   /// Repeats the vote, since messages to a peer that is not connected are lost.
   private mutating func tick() -> [Action] {
+    let lacksCertificate = id.role == .server && machine.progress.stage == .completed && stallTimeout.isOver(at: now)
+    let claim = lacksCertificate ? claimRestart() : []
     let isStalled = now - stallTimeout.since >= .milliseconds(tickMilliseconds)
-    let asksForWorkers = completion.stage == .lingering && needsGeneration
+    let asksForWorkers = hasStopped && needsGeneration
     let concernsAll = isStalled && (standing == .restarted || voting == .complaining || asksForWorkers)
-    return sendVote(to: concernsAll ? peers : peers.filter(agreement.isBehind), isWaiting: true) + [timer] + decide()
+    let receivers = concernsAll ? peers : peers.filter(agreement.isBehind)
+    return claim + sendVote(to: receivers, isWaiting: true) + [timer] + decide()
   }
 
   private var knowsOfRestart: Bool { standing == .restarted || agreement.hasRestartedPeer }
 
-  /// Whether this server should complain. A lingering one does so only if enough workers are still running. Without
-  /// them, a new generation could not produce a final model, whereas slow nodes can still fetch the current one.
+  private var hasStopped: Bool { machine.progress.stage == .stopped }
+
+  /// Whether this server should complain. A stopped one does so only if enough workers have answered one of its last
+  /// three votes. The others may have exited, and a new generation could not make a step without them.
   private var wantsToLeave: Bool {
-    needsGeneration && (completion.stage == .training || completion.hasWorkersForGeneration(state, at: now))
+    needsGeneration && (!hasStopped || agreement.hasWorkers(since: now - .milliseconds(3 * tickMilliseconds)))
   }
 
   private var needsGeneration: Bool {
     guard id.role == .server else { return false }
-    if completion.stage == .lingering {
-      // A server that takes no further step leaves only for the sake of an honest node. If it has just completed the
-      // run, its final model may be all that was missing. A new generation would lack the workers that end with it.
-      // It does not follow other lingering servers, or they would keep each other's complaints alive.
+    if hasStopped {
+      // A stopped server leaves only for the sake of an honest one. It does not follow other stopped servers, or they
+      // would keep each other's complaints alive.
       let complaints = agreement.complaints(at: now, onlyTraining: true)
-      if complaints > configuration.quorums.servers.byzantine { return stallTimeout.isOver(at: now) }
-      guard completion.mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) else { return false }
+      return complaints > configuration.quorums.servers.byzantine && stallTimeout.isOver(at: now)
     }
     guard knowsOfRestart, agreement.hasWorkers else { return false }
     // If an honest server complains, a quorum of momentums may not help. Restarted servers cannot sign the next model.

@@ -20,7 +20,7 @@ package struct GenerationVote: Hashable, Sendable {
   package var isComplaining: Bool
   /// Whether the sender wants the receiver's vote.
   package var isWaiting: Bool
-  /// Whether the sender takes no further step in its generation.
+  /// Whether the sender has left or stopped in its generation.
   package var isLingering = false
 
   package init(

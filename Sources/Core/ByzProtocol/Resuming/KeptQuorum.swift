@@ -25,8 +25,6 @@ import ByzNumerics
 ///    quorum of it. It still serves its model of step c.
 /// 4. So every honest worker gets its quorum of step c, and every honest server reaches step c + 1.
 ///
-/// Of the last step, a node may keep fewer models, which confirm their median (`ServerMachine.confirmedFinalModels`).
-///
 /// If all nodes were stopped, c may be the step from which servers resumed. Then they keep checkpoints. These do not
 /// count together with models: an honest server may sign two checkpoints of one step, so a Byzantine one could send a
 /// second model as a checkpoint, and could not be convicted. So a server that has fallen behind needs 2 f_ps + 1

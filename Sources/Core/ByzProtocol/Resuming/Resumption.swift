@@ -325,7 +325,7 @@ extension Resumption {
 
 extension Resumption {
   /// A warning that says why this server has not resumed. It is nil except at the retry that exhausts all options.
-  var cannotResumeWarning: ResumeWarning? {
+  var cannotResumeWarning: OperatorWarning? {
     guard retries == retriesForFetching + Self.requestsForNewest, let step = newest ?? claimed.max() else { return nil }
     return .waits(step: step, servers: servers(with: step), needed: adoptionQuorum)
   }

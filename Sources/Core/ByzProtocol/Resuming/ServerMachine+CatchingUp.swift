@@ -32,7 +32,7 @@ extension ServerMachine {
       $0?.messages(for: server, from: first, configuration.adoptionQuorum, by: id) ?? []
     }
     let gathered = service.gatherModels.vectors(from: first - 1).map { Message.vector(.gatherModel, step: $0, $1) }
-    return service.answer(server, with: models + forwarded + gathered, at: now) + lingering.resendDone(to: server)
+    return service.answer(server, with: models + forwarded + gathered, at: now)
   }
 
   mutating func receive(model: Vector, of step: Int, from sender: NodeID) -> [Action] {
@@ -61,36 +61,21 @@ extension ServerMachine {
       isResuming || ($0 > step + configuration.hooks.toleratedLag && mayAdopt) ? $0 : nil
     }
     if let newest = complete ?? (acceptsFewer ? stepOfRemainingServers : nil) {
-      return adopt(catchUp.models.vectors(of: newest), of: newest)
-    }
-    if acceptsFewer, mayAdopt, let models = confirmedFinalModels {
-      return adopt(models, of: configuration.training.steps)
+      let models = catchUp.models.vectors(of: newest)
+      return adopt(catchUp.adopt(models, of: newest), of: newest, from: models.map(\.sender))
     }
     if !isResuming { catchUp.fillGaps(in: &service, upTo: step) }
     return []
   }
 
-  private mutating func adopt(_ models: [(sender: NodeID, vector: Vector)], of newest: Int) -> [Action] {
-    let median = catchUp.adopt(models, of: newest)
-    let report = Report.adopted(step: newest, parameters: median, contributors: models.map(\.sender))
+  /// Continues with `model`, which comes from `servers`, as its model of step `newest`.
+  mutating func adopt(_ model: Vector, of newest: Int, from servers: [NodeID]) -> [Action] {
+    let report = Report.adopted(step: newest, parameters: model, contributors: servers)
     keepGatherModels(before: newest)
     progress.step = newest
-    let actions = move(to: newest, with: median)
+    let actions = move(to: newest, with: model)
     catchUp.fillGaps(in: &service, upTo: step)
     return [.report(report)] + actions
-  }
-
-  /// The final models that have arrived, if they confirm their median. With few servers, the nodes that kept a quorum
-  /// of them may have exited.
-  ///
-  /// Earlier steps need a quorum, since this server could not bring others to a step with fewer models to forward. For
-  /// the last step it can: a server that holds other models of the same authors convicts these.
-  private var confirmedFinalModels: [(sender: NodeID, vector: Vector)]? {
-    guard configuration.acceptsConfirmedMedians else { return nil }
-    let convicted = inputs.gatherModels.convicted
-    let models = catchUp.models.vectors(of: configuration.training.steps).filter { !convicted.contains($0.sender) }
-    return models.confirmMedian(tolerating: max(0, configuration.quorums.servers.byzantine - convicted.count))
-      ? models : nil
   }
 
   /// With n_ps <= 3 f_ps, the step of which most models have arrived, if this server has requested them for 4 Delta
@@ -159,7 +144,7 @@ extension ServerMachine {
   /// Starts the timeout for the decision if the other servers' models show that they are past this step. They may never
   /// vote in it.
   mutating func limitAgreementIfPassed() -> [Action] {
-    let hasLaterModels = catchUp.newestCompleteStep ?? step > step || confirmedFinalModels != nil
+    let hasLaterModels = catchUp.newestCompleteStep ?? step > step
     let hasGatherModels =
       inputs.gatherModels.inbox.count(of: inputs.gatherModels.wanted) >= configuration.adoptionQuorum
     guard hasLaterModels || (inputs.wait.kind == .momentum && hasGatherModels) else { return [] }

@@ -6,7 +6,6 @@ extension ServerMachine {
   var isResuming: Bool { if case .resuming = phase { true } else { false } }
 
   mutating func startResuming() -> [Action] {
-    if let previousResult, let model = previousResult.model { return resume(from: previousResult, model) }
     inputs.wait = inputs.waitPolicy.wait(for: .model, step: 0)
     return retryResuming()
   }
@@ -56,7 +55,7 @@ extension ServerMachine {
   }
 
   mutating func resumeFromAgreedStep() -> [Action] {
-    guard !lingering.hasBegun, let newest = resumption.agreedStep,
+    guard isResuming || phase.isTraining, let newest = resumption.agreedStep,
       isResuming || newest > step, let checkpoint = resumption[newest], let model = checkpoint.model
     else { return [] }
     // A server that has kept running is still ready for step 0, and with f_ps attackers it makes all others ready.

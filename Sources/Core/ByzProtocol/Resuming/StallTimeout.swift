@@ -44,6 +44,14 @@ struct StallTimeout {
     self.highestStep = highestStep
   }
 
+  /// T with its grace periods, if usual steps take this long.
+  static func longest(forStepsOf duration: Duration, in configuration: ProtocolConfiguration) -> Duration {
+    var timeout = StallTimeout(configuration, highestStep: 1)
+    timeout.stepTimes.record(duration)
+    timeout.updateLimit()
+    return timeout.withGrace
+  }
+
   mutating func restart(at time: Duration) { since = time }
 
   mutating func reach(_ step: Int, at time: Duration) {
@@ -84,9 +92,11 @@ struct StallTimeout {
   /// T, and in the first step the time for all nodes to start.
   private var timeout: Duration { limit + (highestStep == 0 ? startGrace : .zero) }
 
+  private var withGrace: Duration { timeout * (1 + 2 * graceShare / Self.usualSteps) }
+
   /// - Parameter grace: the server's own grace period; nil unless it has its quorum.
   func isOver(at time: Duration, grace: Duration? = nil) -> Bool {
-    time - since >= grace.map { max(timeout * (1 + 2 * graceShare / Self.usualSteps), timeout + $0) } ?? timeout
+    time - since >= grace.map { max(withGrace, timeout + $0) } ?? timeout
   }
 
   private mutating func updateLimit() {

@@ -33,8 +33,6 @@ package struct Signing: Sendable {
   package let reservationInterval: Duration
   /// The hash that the certificate of an exported model is about. A simulated run exports nothing.
   package var exportedHash: @Sendable (Vector) -> Statement.Hash = { $0.hash }
-  /// The final model that an earlier process has signed in `generation`.
-  var signedFinalModel: Vector?
 
   package init(
     by signer: any Signer, in generation: Int = 0, reserved: SigningPosition?, incarnation: Statement.Hash,

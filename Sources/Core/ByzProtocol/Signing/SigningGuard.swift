@@ -51,8 +51,6 @@ struct SigningGuard {
   private var reserved: SigningPosition
   /// The lowest and the highest position at which this process has let a vector be signed.
   private var signed: ClosedRange<SigningPosition>?
-  /// The message with the final model that an earlier process has signed. Signing it again gives the same statement.
-  private var repeatable: Message?
   private var reservedAt: Duration?
   private var reservedSteps = 1
   /// The vectors that wait for the partners' replies or votes.
@@ -83,21 +81,18 @@ struct SigningGuard {
     incarnation = signing.signer.sign(Statement(by: id, of: .incarnation, signing.incarnation))
     generation = signing.generation
     reserved = signing.reserved ?? SigningPosition()
-    repeatable = signing.signedFinalModel.map { .vector(.model, step: configuration.training.steps, $0) }
     state = signing.reserved.map { .signing(from: $0) } ?? .unconfirmed(by: [])
   }
 
   mutating func enter(generation: Int) {
     self.generation = generation
-    repeatable = nil
     deferred = []
     seen = [:]
   }
 
   /// Appends `action`, or what the node does instead if it may not sign the vector in it.
   mutating func perform(_ action: Action, at time: Duration, in actions: inout [Action]) {
-    guard case .send(let message, let receivers) = action, let step = message.committedStep, message != repeatable
-    else {
+    guard case .send(let message, let receivers) = action, let step = message.committedStep else {
       return actions.append(action)
     }
     let position = SigningPosition(generation: generation, step: step)

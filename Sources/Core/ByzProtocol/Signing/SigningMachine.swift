@@ -21,16 +21,11 @@ package struct SigningMachine: Machine {
   /// would not keep them earlier.
   private var early: [NodeID: [SignedStatement]] = [:]
   private var inherited: InheritedQuorum
-  private var finalSignatures: FinalSignatures
   private var generation: Int
   /// The peers that have sent a message, and so can be reached.
   private var contacted: Set<NodeID> = []
   private var step = 0
   private var reportedAt = 0
-  /// Whether the wrapped machine has finished, and the node only waits for the signatures of its certificate.
-  private var awaitsSignatures = false
-  /// Whether the node's last farewell said that it leaves. It then needs no certificate.
-  private var hasLeft = false
 
   /// Wraps `machine`, which has not started.
   package init(_ machine: some Machine, _ configuration: ProtocolConfiguration, _ signing: Signing) {
@@ -42,7 +37,6 @@ package struct SigningMachine: Machine {
     servers = configuration.quorums.serverIDs.filter { $0 != machine.id }
     peers = configuration.quorums.peers(of: machine.id)
     signingGuard = SigningGuard(of: machine.id, configuration, signing)
-    finalSignatures = FinalSignatures(of: machine.id, configuration, signing)
     let persisted = signing.persistedStatements.filter { !$0.statement.isOfFinalModel && signing.signer.isGenuine($0) }
     firstStatements = Dictionary(persisted.map { ($0.statement.author, $0) }) { first, _ in first }
     equivocationDetector = EquivocationDetector(configuration, signing)
@@ -61,22 +55,6 @@ package struct SigningMachine: Machine {
   package func checkInvariants() -> String? { signingGuard.checkInvariants() ?? machine.checkInvariants() }
 
   package mutating func handle(_ event: Event, at time: Duration) -> [Action] {
-    if awaitsSignatures { return awaitSignatures(event) }
-    let actions = finalSignatures.add(to: react(to: event, at: time), in: generation)
-    guard case .finish? = actions.last, !hasLeft, finalSignatures.areIncomplete(in: generation) else { return actions }
-    // A server's `done` may have overtaken its signatures.
-    awaitsSignatures = true
-    return actions.dropLast() + [.schedule(.linger, afterMilliseconds: configuration.agreementDeltaMilliseconds)]
-  }
-
-  private mutating func awaitSignatures(_ event: Event) -> [Action] {
-    if case .timer(.linger) = event { return [.finish] }
-    guard case .received(.statements(.finalModel, let statements), let sender, _) = event else { return [] }
-    let actions = finalSignatures.receive(statements, from: sender, in: generation)
-    return finalSignatures.areIncomplete(in: generation) ? actions : actions + [.finish]
-  }
-
-  private mutating func react(to event: Event, at time: Duration) -> [Action] {
     switch event {
     case .start:
       let convicted = equivocationDetector.proofs.keys.filter { $0 != id }.sorted()
@@ -108,8 +86,8 @@ package struct SigningMachine: Machine {
     case .reconnected(let peer):
       let proofs = equivocationDetector.proofs.values.sorted { $0.author < $1.author }
       let messages = proofs.map { Action.send(.statements(.proof, $0.statements), to: [peer]) }
-      return process(event, at: time, after: introduce(to: [peer]) + messages + resendFinal(to: peer))
-    case .gradient, .left, .timer, .overheard, .convicted, .cannotSign, .saved:
+      return process(event, at: time, after: introduce(to: [peer]) + messages)
+    case .gradient, .left, .timer, .overheard, .convicted, .cannotSign, .saved, .vouched:
       return process(event, at: time)
     }
   }
@@ -123,13 +101,10 @@ package struct SigningMachine: Machine {
       + (equivocationDetector.isFull ? report() : [])
   }
 
-  /// On the first message from `peer`, resends the incarnation and final signatures that it may have missed before it
-  /// connected.
+  /// On the first message from `peer`, resends the incarnation, which it may have missed before it connected.
   private mutating func noteContact(with peer: NodeID) -> [Action] {
-    contacted.insert(peer).inserted ? introduce(to: [peer]) + resendFinal(to: peer) : []
+    contacted.insert(peer).inserted ? introduce(to: [peer]) : []
   }
-
-  private func resendFinal(to peer: NodeID) -> [Action] { finalSignatures.send(to: [peer], in: generation) }
 
   /// Tells the machine if the node has lost its records, and may not sign all vectors of this generation.
   private mutating func notifyIfCannotSign(at time: Duration) -> [Action] {
@@ -154,8 +129,9 @@ package struct SigningMachine: Machine {
         proofs += recordEarly()
       }
       if case .enter(let generation, _, _) = action { enter(generation) }
-      if case .send(let message, _) = action, message.isFarewell { hasLeft = message != .done }
-      if action.isFarewell || step >= reportedAt + configuration.reportInterval { actions += report() }
+      // Servers compare reports only until they have their result.
+      let interval = step >= configuration.training.steps - 1 ? 1 : configuration.reportInterval
+      if action.isFarewell || step >= reportedAt + interval { actions += report() }
       if case .send(let message, let receivers) = action, case .forwarded = message {
         if let (original, signed) = withSignature(message) { actions.append(.forward(original, signed, to: receivers)) }
       } else {
@@ -260,7 +236,8 @@ package struct SigningMachine: Machine {
       return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions
         + notifyIfCannotSign(at: time)
     case .finalModel:
-      return finalSignatures.receive(statements, from: sender, in: generation)
+      // `Ending` handles these.
+      return []
     case .news, .proof:
       let (proofs, isFalseAccusation) = equivocationDetector.receive(statements, from: sender, at: step)
       return convict(proofs, at: time) + (isFalseAccusation ? [.reject(from: sender, .falseAccusation)] : [])

@@ -168,7 +168,7 @@ extension SignedStatement {
     guard quorums.contains(author), step < steps else { return nil }
     let subject: Statement.Subject
     if let kind = VectorKind(rawValue: bytes[1]) {
-      guard kind.sender == author.role else { return nil }
+      guard kind.sender == author.role, kind != .finalModel else { return nil }
       subject = .vector(kind, step: Int(step))
     } else if bytes[1] == Self.finalModelKind {
       guard author.role == .server, step == 0 else { return nil }

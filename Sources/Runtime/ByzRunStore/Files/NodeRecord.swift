@@ -355,14 +355,15 @@ package final class NodeRecord {
 
   /// Writes checkpoints.
   ///
-  /// - Throws: if a server cannot write the model of a completed run. Its summary says so, too. Other failures are
-  ///   logged: they cost only some steps if the run is resumed.
+  /// - Throws: if a server or a site's worker cannot write the model of a completed run. Its summary says so, too.
+  ///   Other failures are logged: they cost only some steps if the run is resumed.
   package func keep(_ checkpoints: [Checkpoint], hasCompleted: Bool, traffic: TrafficCounters) throws {
     do {
       // The newest first, since the disk may have room for only one.
       for checkpoint in checkpoints.reversed() { try directory.write(checkpoint, of: id, in: topology) }
     } catch {
-      guard hasCompleted && id.role == .server else {
+      // A site may have no other copy. The directory of a whole run has those of the servers.
+      guard hasCompleted, id.role == .server || directory.site != nil else {
         logger?.warning("\(error); \(id) ends without it")
         return
       }

@@ -259,8 +259,7 @@ extension RunDirectory {
 
   /// Whether `node` has completed the run here. One that was killed while it served its peers may have work left.
   package func hasCompleted(_ node: NodeID, in topology: Topology) -> Bool {
-    guard let summary = readSummary(of: node, in: topology), summary.outcome == .completed else { return false }
-    return summary.isServing != true || node.role == .worker && !lacksCertificate(in: topology)
+    readSummary(of: node, in: topology).map { $0.outcome == .completed && $0.isServing != true } ?? false
   }
 
   /// The absolute form of `path`.

@@ -81,9 +81,9 @@ extension RunDirectory {
       .filter { $0.statement.isOfFinalModel && $0.isGenuine(under: topology.publicKeys, run: run) }
   }
 
-  /// Adds a server's signature of a final model to the directory of `node`. It replaces only that server's oldest.
-  package func add(_ signed: SignedStatement, toSignaturesOf node: NodeID, in topology: Topology) throws {
-    let all = finalSignatures(of: node, in: topology) + [signed]
+  /// Adds signatures of a final model to the directory of `node`. Each replaces only the oldest of its server.
+  package func add(_ signed: [SignedStatement], toSignaturesOf node: NodeID, in topology: Topology) throws {
+    let all = finalSignatures(of: node, in: topology).filter { !signed.contains($0) } + signed
     let kept = topology.quorums.serverIDs.flatMap { server in
       all.filter { $0.statement.author == server }.suffix(Self.keptGenerations)
     }

@@ -11,7 +11,12 @@ import Foundation
 /// `aggregate.`.
 extension RunDirectory {
   /// Writes a checkpoint atomically, and deletes old files, or if the disk is full, deletes them first.
+  ///
+  /// Of a worker's checkpoint with a model, it writes only that final model, which has a file of its own.
   package func write(_ checkpoint: Checkpoint, of node: NodeID, in topology: Topology) throws {
+    if node.role == .worker, let model = checkpoint.model {
+      return try write(finalModel: model, of: node, in: topology)
+    }
     let trained = topology.model.trainedTensors
     let parts = [
       checkpoint.model.map { Safetensors.TensorGroup(vector: $0, tensors: topology.model.tensors) },
@@ -113,7 +118,8 @@ extension RunDirectory {
       let elements = (base + range.lowerBound).assumingMemoryBound(to: Float.self)
       return Vector(borrowing: elements, count: range.count / 4, owner: mapping)
     }
-    let model = node.role == .server ? try vector(at: file.modelRange(topology.model.tensors)) : nil
+    let final = node.role == .worker && step == topology.training.steps ? try? finalModel(of: node, in: topology) : nil
+    let model = node.role == .server ? try vector(at: file.modelRange(topology.model.tensors)) : final
     let momentum = try file.range(of: trained, prefix: "momentum.").map(vector)
     let aggregate = try file.range(of: trained, prefix: "aggregate.").map(vector)
     guard [model, momentum, aggregate].allSatisfy({ $0?.isFinite ?? true }) else { throw file.notFinite }

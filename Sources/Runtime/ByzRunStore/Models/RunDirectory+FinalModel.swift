@@ -3,7 +3,7 @@ import ByzProtocol
 import ByzTopology
 
 extension RunDirectory {
-  /// The model with which `worker` has ended: a median of the servers' models after the last step.
+  /// The model with which `worker` has ended: the certified one, or a median of the servers' final models.
   /// It is as trustworthy as that worker.
   ///
   /// - Throws: if the worker has not got that model, or its file is damaged.
@@ -39,7 +39,11 @@ extension RunDirectory {
     let needed = min(topology.modelsNeeded, topology.quorums.servers.quorum)
     let isSaved = site == nil ? holders.count { $0.role == .server } >= needed : !holders.isEmpty
     guard isSaved else { return .missing }
-    guard topology.givesCertificate, !isSimulated else { return .complete }
+    if isSimulated, topology.agreesOnInputs {
+      let hasResult = nodeOutcomes.contains { topology.faults[$0.key] == nil && $0.value.state == .completed }
+      return hasResult ? .complete : .uncertified
+    }
+    guard topology.givesCertificate else { return .complete }
     if lacksCertificate(in: topology) { return .uncertified }
     return site == nil || isOwnModelCertified(in: topology) ? .complete : .uncertified
   }

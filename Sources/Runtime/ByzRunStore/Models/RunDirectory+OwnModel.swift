@@ -52,7 +52,8 @@ extension RunDirectory {
     throw RunDirectoryFailure(description: problems.joined(separator: "\n"))
   }
 
-  /// - Throws: unless `nodes` have run here, have ended, and have no result of another topology.
+  /// - Throws: unless `nodes` have run here, have ended or only serve their result, and have no result
+  ///   of another topology.
   package func checkEnded(_ nodes: [NodeID], in topology: Topology) throws {
     func failure(_ reason: String) -> RunDirectoryFailure {
       RunDirectoryFailure(description: "\(Self.shown(path)): \(reason)")
@@ -60,7 +61,7 @@ extension RunDirectory {
     if nodes.allSatisfy({ names(of: $0).isEmpty }) {
       throw failure("no file of \(Self.list(nodes)) can be read here; name the run directory of these nodes")
     }
-    if let node = nodes.first(where: { lock(of: $0).isHeld }) {
+    if let node = nodes.first(where: { lock(of: $0).isHeld && readSummary(of: $0, in: topology)?.isServing != true }) {
       throw failure("\(node) still runs; wait until it has ended, or stop it if it has missed the end of the run")
     }
     if let node = nodes.first(where: { hasResultOfOtherTopology($0, than: topology) }) {

@@ -8,8 +8,10 @@ package struct NodeOutcome: Hashable, Sendable {
   package enum State: Hashable, Sendable {
     /// The node runs, or may still run.
     case running
-    /// It reached the last step.
+    /// It has its result.
     case completed
+    /// It has a final model, and gave up waiting for the certificate.
+    case uncertified
     /// Its state became non-finite.
     case diverged(String?)
     /// It was asked to stop before the last step.
@@ -55,8 +57,9 @@ package struct NodeOutcome: Hashable, Sendable {
   /// Whether the node counts as lost in a run that has ended with `outcome`.
   fileprivate func isLost(after outcome: Outcome, isHonest: Bool) -> Bool {
     switch state {
-    case .completed, .left: false
+    case .completed, .uncertified, .left: false
     case .diverged: outcome != .diverged
+    case .interrupted where outcome == .uncertified && hasMadeAllSteps: false
     // Runs do not wait for faulty nodes.
     case .interrupted, .stopped, .running: [.completed, .uncertified].contains(outcome) && isHonest
     case .lost: true
@@ -67,7 +70,7 @@ package struct NodeOutcome: Hashable, Sendable {
     switch state {
     case .diverged(let reason), .interrupted(let reason), .left(let reason), .stopped(let reason), .lost(let reason):
       reason
-    case .running, .completed: nil
+    case .running, .completed, .uncertified: nil
     }
   }
 }
@@ -161,7 +164,8 @@ package struct RunResult: Equatable {
       "the model never moved: its trained parameters are those of step 0; check that the learning rate is above 0, "
       + "that the loss depends on them, and that the optimizer has them and skips no steps"
     let uncertified =
-      "too few servers have signed the final model; \(executableName) export writes it without a certificate"
+      "too few servers have signed one final model, since some are down, withhold their signatures, or have other "
+      + "models; resume the run with all honest servers, or export the model without a certificate"
     return isUnmoved ? [unmoved] : finalModel == .uncertified ? [uncertified] : []
   }
 

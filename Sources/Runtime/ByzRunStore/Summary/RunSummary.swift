@@ -217,7 +217,8 @@ extension RunDirectory {
       case .interrupted: .interrupted(summary.reason)
       case .left: .left(summary.reason)
       case .stopped: .stopped(summary.reason)
-      case .failed, .uncertified: .lost(summary.reason)
+      case .uncertified: .uncertified
+      case .failed: .lost(summary.reason)
       }
     var outcome = NodeOutcome(state, restarts: summary.restarts, hasFailed: summary.outcome == .failed)
     outcome.isUnmoved = node.role == .server && summary.unmoved == true

@@ -36,6 +36,10 @@ struct AgreementChecker {
 
   /// Follows an action of an honest node, and returns the promise that it breaks.
   mutating func performed(_ action: Action, at time: VirtualTime) -> String? {
+    // A distant server may get the result before it has completed its own last gather.
+    if case .report(.adopted(configuration.training.steps, let model, _)) = action, isUndisturbed {
+      return note(model, of: configuration.training.steps, at: time)
+    }
     if case .report(.adopted) = action { firstCompleteStep = .max }
     switch action {
     case .report(.updated(let step, let model, let contributors, _, _)):

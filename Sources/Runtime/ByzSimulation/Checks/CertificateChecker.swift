@@ -1,54 +1,61 @@
 import ByzProtocol
-import ByzRunStore
-import ByzTopology
 
-/// Checks that every honest node that stays up ends with a certificate for its final model.
-///
-/// That is promised for a timely, signed run in which at most f servers are Byzantine, restarted or behind.
+/// Checks the results of honest nodes in a run with certificates.
 struct CertificateChecker {
-  private let servers: Group
   private let lastStep: Int
   private let signaturesNeeded: Int
-  /// The nodes that are Byzantine, or that the plan restarts or cuts off.
-  private let disturbed: Set<NodeID>
-  /// The servers that have adopted the others' model.
-  private var behind: Set<NodeID> = []
-  private var finalModels: [NodeID: Statement.Hash] = [:]
-  /// The signatures of final models that each node has put on its disk.
-  private var statements: [NodeID: Set<Statement>] = [:]
+  private let honestServers: Set<NodeID>
+  /// What honest servers have signed of final models.
+  private var signed: Set<Statement> = []
+  /// The hash of the final model that each node has last saved.
+  private var saved: [NodeID: Statement.Hash] = [:]
+  private var results: [NodeID: Statement.Hash] = [:]
 
-  /// Nil unless the run is timely and signed, and never stops as a whole.
-  init?(_ topology: Topology) {
-    let schedule = topology.schedule
-    guard topology.agreesOnInputs, topology.isTimely, schedule.outages.isEmpty else { return nil }
-    servers = topology.quorums.servers
-    lastStep = topology.training.steps
-    signaturesNeeded = topology.quorums.certificateSize
-    disturbed = Set(topology.faults.keys).union(schedule.restarts.map(\.node)).union(schedule.cuts.flatMap(\.nodes))
+  /// Nil unless the run has certificates.
+  init?(_ configuration: ProtocolConfiguration, isHonest: (NodeID) -> Bool) {
+    guard configuration.agreesOnInputs else { return nil }
+    lastStep = configuration.training.steps
+    signaturesNeeded = configuration.quorums.certificateSize
+    honestServers = Set(configuration.quorums.serverIDs.filter(isHonest))
   }
 
-  /// Follows an action of an honest node.
-  mutating func performed(_ action: Action, by node: NodeID) {
-    if case .report(.adopted) = action { behind.insert(node) }
+  /// Follows an action of an honest node, and returns the promise that it breaks.
+  mutating func performed(_ action: Action, by node: NodeID) -> String? {
     switch action {
-    case .notify(.finalModel(let model, _)), .report(.updated(lastStep, let model, _, _, _)),
-      .report(.adopted(lastStep, let model, _)), .report(.resumed(lastStep, let model)):
-      finalModels[node] = model.hash
-    case .persistStatement(let signed) where signed.statement.isOfFinalModel:
-      statements[node, default: []].insert(signed.statement)
+    case .save(let checkpoint) where checkpoint.step == lastStep:
+      if let model = checkpoint.model { saved[node] = model.hash }
+    case .persistStatement(let own) where own.statement.isOfFinalModel:
+      signed.insert(own.statement)
+      if own.statement.hash != saved[node] { return "signed a final model that it has not saved" }
+    case .persistResult(let certificate):
+      return check(certificate.map(\.statement), of: node)
+    case .send(.done(let certificate), _) where !certificate.isEmpty && results[node] == nil:
+      return "said that it is done before it had saved its result"
     default: break
     }
+    return nil
   }
 
-  var isPromised: Bool { disturbed.union(behind).count { $0.role == .server } <= servers.byzantine }
+  private mutating func check(_ certificate: [Statement], of node: NodeID) -> String? {
+    let valid = certificate.filter {
+      $0.hash == saved[node] && $0.generation == certificate[0].generation
+        && (signed.contains($0) || !honestServers.contains($0.author))
+    }
+    guard Set(valid.map(\.author)).count >= signaturesNeeded else {
+      return "took a final model with \(valid.count) valid signatures as its result; needs \(signaturesNeeded)"
+    }
+    defer { results[node] = saved[node] }
+    return results[node] ?? saved[node] == saved[node] ? nil : "replaced its result with another model"
+  }
 
-  /// The nodes that have stayed up and have a final model, but too few signatures of it.
-  var uncertified: [NodeID] { finalModels.keys.filter { !disturbed.contains($0) && !hasCertificate($0) }.sorted() }
+  /// Records that `node` has lost its disk.
+  mutating func forget(_ node: NodeID) { results[node] = nil }
 
-  func hasCertificate(_ node: NodeID) -> Bool {
-    let matching = statements[node, default: []].filter { $0.hash == finalModels[node] }
-    return matching.contains { one in
-      matching.count { $0.generation == one.generation } >= signaturesNeeded
+  /// Whether all honest servers have signed in one generation, and too few of them the same model.
+  var haveServersDisagreed: Bool {
+    Dictionary(grouping: signed, by: \.generation).values.contains { statements in
+      let largest = Dictionary(grouping: statements, by: \.hash).values.map(\.count).max() ?? 0
+      return statements.count == honestServers.count && largest < signaturesNeeded
     }
   }
 }

@@ -34,6 +34,10 @@ struct Checker {
   private var known: [Int: NodeSet] = [:]
   /// The nodes that have received the final model, have left or have stopped, in any generation.
   private var concluded: Set<Int> = []
+  /// The servers whose final model each node has accepted in any generation, in a run without certificates.
+  private var finalModelSenders: [Int: Set<NodeID>] = [:]
+  /// The hashes of the final models that honest servers have signed.
+  private var signedFinalModels: Set<Statement.Hash> = []
 
   init(
     _ configuration: ProtocolConfiguration, isHonest: [Bool], initialParameters: Vector, holdsDelta: Bool = false
@@ -92,11 +96,20 @@ struct Checker {
     }
   }
 
+  mutating func acceptedFinalModel(as kind: VectorKind, from server: NodeID, by number: Int) {
+    finalModelSenders[number, default: []].insert(server)
+    if kind == .finalModel, configuration.quorums.servers.byzantine > 0 {
+      accepted(.model, step: configuration.training.steps, from: roster.number(server), by: number)
+    }
+  }
+
   mutating func performed(_ action: Action, fingerprint: UInt64?, by number: Int, at time: VirtualTime) {
     guard isHonest[number] else { return }
     now = time
     switch action {
-    case .send(.vector(let kind, let step, let vector), _):
+    case .persistStatement(let signed) where signed.statement.isOfFinalModel:
+      signedFinalModels.insert(signed.statement.hash)
+    case .send(.vector(let kind, let step, let vector), _) where kind != .finalModel:
       checkSent(kind, step, vector, fingerprint ?? 0, by: number)
     case .computeGradient(let step, draw: 0, _, _, let parameters):
       nodes[number].isComputing = true
@@ -124,7 +137,7 @@ struct Checker {
         report(.result, number, "ended without the final model")
       }
     case .send, .forward, .garble, .leak, .computeGradient, .schedule, .save, .warn, .persistGenerations, .enter,
-      .persistSigningLimit, .persistStatement, .reject:
+      .persistSigningLimit, .persistStatement, .persistResult, .reject:
       break
     }
   }
@@ -189,6 +202,10 @@ extension Checker {
       // The server may have sent other resuming servers checkpoints of steps that it now repeats.
       nodes[number].sent = Array(repeating: nil, count: nodes[number].sent.count)
       reach(step, with: parameters, by: number)
+    case .adopted(configuration.training.steps, let parameters, let contributors)
+    where isOfFinalModels(parameters, from: contributors, by: number):
+      checkFinal(parameters, from: contributors, by: number)
+      reach(configuration.training.steps, with: parameters, by: number)
     case .adopted(let step, let parameters, let contributors):
       // With agreement, the inputs of a gather need not include the server's own model.
       let arrived = nodes[number].arrived[slot(.model, step)]
@@ -201,9 +218,7 @@ extension Checker {
         // Where safety depends on Delta, servers that are silent for long count as Byzantine.
         let timeout = VirtualTime(milliseconds: Double(4 * configuration.settings.deltaMilliseconds))
         let minCount = now >= nodes[number].advancedAt + timeout ? 1 : max(n - f, 2 * f - 1)
-        // Fewer final models may confirm their median, which the next check covers.
-        let mayBeFewer = configuration.hasFewServers && step == configuration.training.steps
-        if !mayBeFewer { checkQuorum(contributors, n > 3 * f ? 2 * f + 1 : minCount, .model, step, by: number) }
+        checkQuorum(contributors, n > 3 * f ? 2 * f + 1 : minCount, .model, step, by: number)
         if n > 3 * f {
           check(parameters, within: models[step], "adopts a model of step \(step)", by: number)
         } else if holdsDelta {
@@ -234,13 +249,8 @@ extension Checker {
   private mutating func check(_ notice: Notice, by number: Int) {
     switch notice {
     case .finalModel(let parameters, let contributors):
-      let step = configuration.training.steps
-      let servers = configuration.quorums.servers
-      checkQuorum(
-        contributors, configuration.hasFewServers ? servers.byzantine + 1 : servers.quorum, .model, step, by: number)
-      checkPresence(contributors, by: number, of: .model, at: step)
-      if isRangeGuaranteed { check(parameters, within: models[step], "ends with a model", by: number) }
-    case .stalled: return
+      checkFinal(parameters, from: contributors, by: number)
+    case .stalled, .uncertified: return
     case .left: lose(number)
     case .stopped(let left):
       if !left.keys.map(roster.number).contains(where: { isHonest[$0] }) {
@@ -250,6 +260,27 @@ extension Checker {
     }
     concluded.insert(number)
     nodes[number].waits = []
+  }
+
+  /// Whether a server has taken its `model` of the last step from the final models of others, and not from a gather.
+  private func isOfFinalModels(_ model: Vector, from contributors: [NodeID], by number: Int) -> Bool {
+    if configuration.agreesOnInputs { return signedFinalModels.contains(model.hash) }
+    return configuration.quorums.hasServerMajority
+      && finalModelSenders[number, default: []].isSuperset(of: contributors)
+  }
+
+  /// Checks a final model that a node has from others. `CertificateChecker` counts its signatures, if it needs any.
+  private mutating func checkFinal(_ model: Vector, from contributors: [NodeID], by number: Int) {
+    let step = configuration.training.steps
+    let servers = configuration.quorums.servers
+    // A model without contributors is from the node's disk.
+    if !configuration.agreesOnInputs, !contributors.isEmpty {
+      let needed = roster.isServer(number) || servers.byzantine == 0 ? 2 * servers.byzantine + 1 : servers.quorum
+      let count = finalModelSenders[number, default: []].intersection(contributors).count
+      if count < needed { report(.quorum, number, "ended with the final models of \(count) servers; needs \(needed)") }
+    }
+    if !configuration.quorums.hasServerMajority { checkPresence(contributors, by: number, of: .model, at: step) }
+    if isRangeGuaranteed { check(model, within: models[step], "ends with a model", by: number) }
   }
 
   private mutating func checkUpdates(_ contributors: [NodeID], at step: Int, by number: Int) {
@@ -385,7 +416,7 @@ extension Checker {
       }
     // Other servers may adopt a checkpoint before this one continues.
     case .checkpoint: includeModel(vector, at: step)
-    case .momentum: break
+    case .momentum, .finalModel: break
     }
   }
 
@@ -406,7 +437,9 @@ extension Checker {
 
   private mutating func advance(_ number: Int, to step: Int) {
     let previous = nodes[number].step
-    if step <= previous && !(step == 0 && previous == 0) {
+    // The certified model may replace a server's own final one.
+    let mayRepeat = step == 0 || step == configuration.training.steps && roster.isServer(number)
+    if step < previous || step == previous && !mayRepeat {
       report(.monotonicity, number, "went from step \(previous) to step \(step)")
     }
     nodes[number].step = step

@@ -1,11 +1,14 @@
-/// A limit of the protocol, because of which a stall violates no invariant.
+/// A limit of the protocol, because of which a stall or a missing certificate violates no invariant.
 ///
 /// `Documentation/guides/resuming.md` lists them for users. Swarm tests count them, since an excuse that is too broad
 /// hides real defects.
 package enum StallExcuse: String, CaseIterable, Sendable {
   case workersLeft = "too few workers remain after some have left"
-  case lateReturn = "a node returned after others had completed the run and exited"
-  case lateGeneration = "a generation began after nodes had completed the run and exited"
+  case lateReturn = "a node was unreachable until its peers had waited in full and exited"
+  case longOutage = "a failure lasted for more than ten minutes after the first final model"
+  case differentModels = "the run is not timely, and the honest servers signed different final models"
+  case beyondBounds = "more servers are faulty than the run tolerates"
+  case endWithoutCertificates = "in a run without certificates, only some servers finished before a new generation"
   case tooFewCheckpoints = "too few servers have a checkpoint in common"
   case knownStall = "the known stall of the paper's protocols"
 }

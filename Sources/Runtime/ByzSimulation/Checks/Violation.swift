@@ -33,8 +33,8 @@ package struct Violation: Hashable, Sendable, CustomStringConvertible {
     /// Where servers agree on inputs and votes are in time, honest nodes hold the same model, and every prompt honest
     /// worker is in each step. After restarts and outages, the models become equal again.
     case agreement
-    /// In a timely, signed run in which at most f_ps servers are Byzantine, restarted or behind, every honest node that
-    /// stays up holds a certificate for its final model.
+    /// In a run with certificates, an honest node's result is a saved model with a valid certificate, and is final. No
+    /// honest node gives up on it unless there is a `StallExcuse`.
     case certificate
     /// A node's step never decreases within a generation.
     case monotonicity
@@ -53,9 +53,10 @@ package struct Violation: Hashable, Sendable, CustomStringConvertible {
     case progress
     /// An honest node does not diverge or crash.
     case survival
-    /// Every honest node reaches the last step, unless workers leave.
+    /// Every honest node gets a result, unless there is a `StallExcuse`.
     case liveness
-    /// An honest worker ends only with the final model, or after it has said that it leaves or stops.
+    /// An honest node ends only with a result, or after it has given up, left or stopped. A worker's program gets the
+    /// final model.
     case result
     /// A machine's own invariants hold after every event.
     case state

@@ -2,7 +2,7 @@ import ByzAdversary
 import ByzProtocol
 import ByzTopology
 
-/// Planned crashes and cuts, and the end of the run.
+/// Planned crashes and cuts, and the times that follow from the plan.
 extension Simulation {
   func schedulePlans() {
     for (index, restart) in topology.schedule.restarts.enumerated() {
@@ -36,7 +36,7 @@ extension Simulation {
 
   /// Whether the protocol permits a stall: workers have left, the others may be too few, and too few have left for the
   /// servers to stop.
-  private var mayStall: Bool {
+  var mayStall: Bool {
     let workers = roster.all.filter { !roster.isServer($0) }
     let left = workers.filter { nodes[$0].hasLeft }
     return !left.isEmpty && workers.count(where: mayBeMissing) > configuration.quorums.spareWorkers
@@ -45,7 +45,6 @@ extension Simulation {
 
   func advance(_ node: Int, to step: Int) throws {
     nodes[node].step = step
-    if step == configuration.training.steps { settle(node) }
     guard isHonest[node] else { return }
     lastProgress = now
     let isSending = nodes[node].hasSentVector || !configuration.areVectorsSigned
@@ -55,8 +54,8 @@ extension Simulation {
     if roster.isServer(node) { try endWorkersThatLeft(knownTo: node) }
   }
 
-  /// Ends every second worker that has left as soon as no server needs it. Hostile schedules need a very long
-  /// `linger_ms`, and a worker that still lingers can tell a restarted server again that it has left.
+  /// Ends every second worker that has left as soon as no server needs it. A worker that still lingers for
+  /// `linger_ms` can tell a restarted server again that it has left.
   private func endWorkersThatLeft(knownTo server: Int) throws {
     guard let departures = nodes[server].disk.promised?.departures, !departures.isEmpty else { return }
     for (worker, step) in departures.sorted(by: { $0.key < $1.key }) where worker.index.isMultiple(of: 2) {
@@ -66,7 +65,7 @@ extension Simulation {
       let isNeeded = (0..<roster.servers).filter { isHonest[$0] }.map { nodes[$0] }.contains {
         $0.step <= step || $0.disk.promised?.departures[worker] != step || $0.session.generation != generation
       }
-      if !isNeeded { try feed(.timer(.linger), to: number) }
+      if !isNeeded { try end(number, .finished) }
     }
   }
 
@@ -81,14 +80,6 @@ extension Simulation {
     }
     areFaultyNodesSilent = true
     for node in roster.all where !isHonest[node] && nodes[node].condition == .running { try end(node, .silenced) }
-  }
-
-  /// Whether there was no progress for much longer than a request and its reply take.
-  ///
-  /// Servers wait twice as long in each generation, so a run also stalls if long generations do not get it further.
-  var isStalled: Bool {
-    let timeout = VirtualTime(microseconds: 2 * recovery.maxGenerationTime.microseconds)
-    return now > max(lastProgress, planEnd) + quietTime + timeout || recovery.futileGenerations > 1
   }
 
   /// Faults that treat all receivers alike. They delay all honest nodes or none.
@@ -155,30 +146,6 @@ extension Simulation {
       schedule.cuts.map(\.to) + schedule.restarts.map { $0.at + $0.after }
       + schedule.outages.map { $0.at + 2 * $0.after }
     return VirtualTime(milliseconds: (plans.max() ?? 0) + Double(settings.startGraceMilliseconds))
-  }
-
-  /// Why the protocol does not promise that this run ends; nil if it does.
-  var excuseForStall: StallExcuse? {
-    if mayStall { return .workersLeft }
-    let honest = roster.all.filter { isHonest[$0] }.map { nodes[$0] }
-    let exited = honest.filter { $0.condition == .ended && !$0.hasLeft }
-    if let last = exited.map(\.session.generation).min(), honest.contains(where: \.hasCrashedLate) {
-      if honest.allSatisfy({ $0.isSettled || $0.hasCrashedLate }) { return .lateReturn }
-      if honest.contains(where: { $0.session.generation > last }) { return .lateGeneration }
-    }
-    // Without crashes, nodes still have the signed models that those without a checkpoint need.
-    let hasCrashes = !topology.schedule.restarts.isEmpty || !topology.schedule.outages.isEmpty
-    return hasCrashes && recovery.hasReportedUnavoidableWait ? .tooFewCheckpoints : nil
-  }
-
-  func reportStall() {
-    let stragglers = roster.all.filter {
-      isHonest[$0] && nodes[$0].step < configuration.training.steps && !nodes[$0].hasLeft
-    }
-    let names = stragglers.map { "\(roster.id($0)) at step \(nodes[$0].step)" }.joined(separator: ", ")
-    let message = "stalled before step \(configuration.training.steps): \(names)"
-    checker.now = now
-    checker.report(.liveness, nil, message)
   }
 }
 

@@ -16,7 +16,6 @@ extension Simulation {
     if nodes[node].isSettled {
       nodes[node].isSettled = false
       nodes[node].hasLeft = false
-      nodes[node].hasCrashedLate = true
       if isHonest[node] { unfinishedNodes += 1 }
     }
     if !isFree {
@@ -42,6 +41,10 @@ extension Simulation {
       nodes[node].disk.loseCheckpoint(of: step)
     }
     nodes[node].condition = .down
+    nodes[node].resultAt = nil
+    nodes[node].endedAt = nil
+    nodes[node].hasDeadline = false
+    nodes[node].hasGivenUp = false
     nodes[node].unsyncedStep = nil
     nodes[node].incarnation += 1
     recovery.stop(node)
@@ -79,12 +82,14 @@ extension Simulation {
       queue.insert(.start(node, hasDisk: true), at: now + VirtualTime(milliseconds: delay))
     }
     outages += 1
+    firstSignedAt = nil
     signatures = IdealSignatures(
       isHonest: isHonest, roster: roster, execution: outages, signsGenerations: hooks.signsGenerations)
     for node in roster.all { nodes[node].disk = nodes[node].disk.withoutRecords }
     unfinishedNodes = isHonest.count { $0 }
     lastProgress = now
     checker.resume()
+    certificates = CertificateChecker(configuration) { topology.faults[$0] == nil }
     recovery.beginExecution()
   }
 
@@ -109,6 +114,7 @@ extension Simulation {
     if !hasDisk {
       nodes[node].disk = Disk()
       nodes[node].diskLosses += 1
+      certificates?.forget(roster.id(node))
     }
     // Every other time only the process ended, and not the host.
     if nodes[node].incarnation % 2 == 1 {

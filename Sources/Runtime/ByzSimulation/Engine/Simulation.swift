@@ -31,7 +31,7 @@ package final class Simulation {
   package struct Result: Sendable {
     /// The violated invariants.
     package let violations: [Violation]
-    /// Why the run has stalled without violating an invariant; nil unless it has.
+    /// Why honest nodes lack a result although no invariant is violated; nil unless they do.
     package let excusedStall: StallExcuse?
     /// The last step that each node reported.
     package let steps: [NodeID: Int]
@@ -84,11 +84,15 @@ package final class Simulation {
     var unsyncedStep: Int?
     /// Whether the node has sent a vector yet. In a signed run, a restarted node sends none at first.
     var hasSentVector = false
-    /// Whether the run no longer waits for the node: it has reached the last step, left, stopped or ended.
+    /// Whether the run no longer waits for the node: it has its result, or has left, stopped or ended.
     var isSettled = false
     var hasLeft = false
-    /// Whether the node crashed after announcing that it was done.
-    var hasCrashedLate = false
+    /// When its present process got the result, and when it ended.
+    var resultAt: VirtualTime?
+    var endedAt: VirtualTime?
+    /// Whether it is a server that has made all steps in one process, and so gives up without a certificate.
+    var hasDeadline = false
+    var hasGivenUp = false
 
     init(machine: any Machine, session: Session) {
       self.machine = machine
@@ -126,8 +130,10 @@ package final class Simulation {
   var equivocations: EquivocationChecker?
   /// Checks the agreement on inputs. Nil unless it is enabled and votes arrive in time.
   var agreement: AgreementChecker?
-  /// Checks that the final model is certified. Nil unless the run certifies it, is timely, and has no outage.
+  /// Checks the results of honest nodes. Nil in a run without certificates.
   var certificates: CertificateChecker?
+  /// When an honest server first signed a final model.
+  var firstSignedAt: VirtualTime?
   var outages = 0
   var unfinishedNodes: Int
   private var gradients: Gradients
@@ -183,7 +189,7 @@ package final class Simulation {
     signatures = IdealSignatures(isHonest: isHonest, roster: roster, signsGenerations: hooks.signsGenerations)
     equivocations = Self.equivocations(topology, network, configuration)
     agreement = AgreementChecker(topology, configuration, planEnd: planEnd)
-    certificates = CertificateChecker(topology)
+    certificates = CertificateChecker(configuration) { topology.faults[$0] == nil }
     if topology.schedule.keepsLinks {
       duplicateDetector = DuplicateDetector(nodes: roster.all.count, retaining: configuration.settings.retainedSteps)
     }
@@ -228,7 +234,7 @@ package final class Simulation {
 
   func checkpoint(of node: NodeID) -> Checkpoint? { nodes[roster.number(node)].machine.checkpoints.last }
 
-  func hasFinished(_ node: NodeID) -> Bool { nodes[roster.number(node)].step == configuration.training.steps }
+  func hasFinished(_ node: NodeID) -> Bool { nodes[roster.number(node)].resultAt != nil }
 
   /// The digest of all events so far, as hexadecimal digits.
   package var traceDigest: String { digest.text }
@@ -236,7 +242,7 @@ package final class Simulation {
   /// The invariants that were violated so far.
   package var violations: [Violation] { checker.violations }
 
-  /// Runs until every honest node has finished or the run has stalled.
+  /// Runs until every honest node has its result or has given up, or the run has stalled.
   ///
   /// If a gradient source throws an error, its worker ends and the others continue.
   ///
@@ -246,22 +252,19 @@ package final class Simulation {
     defer { gradients.drain() }
     for number in roster.all { queue.insert(.start(number, hasDisk: false), at: .start) }
     schedulePlans()
-    // The last signatures are still in flight when the last node reaches the last step.
-    while unfinishedNodes > 0 || certificates?.uncertified.isEmpty == false, let (time, event) = queue.next() {
+    while unfinishedNodes > 0, let (time, event) = queue.next() {
       now = time
       if isStalled { break }
       events += 1
       try handle(event)
       if isCutShort { break }
     }
-    let excuse = !isCutShort && unfinishedNodes > 0 ? excuseForStall : nil
+    let lacksResults = !nodesWithoutResult.isEmpty
+    let excuse = !isCutShort && lacksResults ? excuseForStall : nil
     if !isCutShort {
-      if unfinishedNodes > 0, excuse == nil { reportStall() }
+      if lacksResults, excuse == nil { reportStall() }
       reportUnconvicted()
       if let flaw = agreement?.lastingDifference { checker.report(.agreement, nil, flaw) }
-      if let certificates, certificates.isPromised, let node = certificates.uncertified.first {
-        checker.report(.certificate, roster.number(node), "has no certificate for its final model")
-      }
     }
     let steps = Dictionary(uniqueKeysWithValues: roster.all.map { (roster.id($0), nodes[$0].step) })
     return Result(
@@ -353,13 +356,20 @@ package final class Simulation {
         equivocations?.accepted(signed.statement, as: kind, by: node)
       }
     }
+    if case .received(.vector(let kind, configuration.training.steps, _), let sender, _) = event, !isRejected,
+      sender.role == .server, certificates == nil
+    {
+      checker.acceptedFinalModel(as: kind, from: sender, by: node)
+    }
     for action in actions where nodes[node].condition == .running {
       checker.performed(action, fingerprint: fingerprints.of(action, by: node), by: node, at: now)
       if let (invariant, flaw) = recovery.performed(action, by: node, at: now) {
         checker.report(invariant, node, flaw)
       }
       if isHonest[node], let flaw = agreement?.performed(action, at: now) { checker.report(.agreement, node, flaw) }
-      if isHonest[node] { certificates?.performed(action, by: roster.id(node)) }
+      if isHonest[node], let flaw = certificates?.performed(action, by: roster.id(node)) {
+        checker.report(.certificate, node, flaw)
+      }
       try perform(action, of: node)
     }
     if checksInvariants, isHonest[node], let flaw = nodes[node].machine.checkInvariants() {
@@ -401,6 +411,9 @@ package final class Simulation {
       try trace(.reported(report), at: node)
       if case .adopted = report, isHonest[node] { catchUps += 1 }
       if isHonest[node] { equivocations?.used(report, by: node) }
+      if case .updated(configuration.training.steps, _, _, _, _) = report, nodes[node].incarnation == 0 {
+        nodes[node].hasDeadline = true
+      }
       switch report {
       case .counted, .inputs: return
       default: break
@@ -414,8 +427,12 @@ package final class Simulation {
       nodes[node].unsyncedStep = checkpoint.step < configuration.training.steps ? checkpoint.step : nil
     case .warn(let warning):
       try trace(.warned(warning), at: node)
-    case .persistGenerations(let state):
+    case .persistGenerations(var state):
+      state.hasCompleted = nodes[node].disk.promised?.hasCompleted == true
       nodes[node].disk.promised = state
+    case .persistResult(let certificate):
+      nodes[node].disk.statements += certificate
+      noteResult(of: node)
     case .enter(let generation, let retained, let claimants):
       try trace(.entered(generation: generation, claimants: claimants), at: node)
       try enter(generation, saving: retained, by: node)
@@ -424,7 +441,9 @@ package final class Simulation {
     case .persistStatement(let statement):
       nodes[node].disk.statements.append(statement)
       let isOwn = isHonest[node] && statement.statement.author == roster.id(node)
-      if isOwn, statement.statement.isOfFinalModel, signatures.contradicts(statement) {
+      guard isOwn, statement.statement.isOfFinalModel else { return }
+      firstSignedAt = firstSignedAt ?? now
+      if signatures.contradicts(statement) {
         checker.report(.consistency, node, "signed two different final models in one generation")
       }
     case .convict(let evidence):
@@ -434,7 +453,9 @@ package final class Simulation {
     case .reject(let sender, let reason):
       try trace(.rejected(from: sender, reason), at: node)
     case .diverge: try end(node, .diverged)
-    case .finish: try end(node, .finished)
+    case .finish:
+      if isHonest[node], !nodes[node].isSettled { checker.report(.result, node, "ended without a result") }
+      try end(node, .finished)
     case .crash: try end(node, .crashed)
     // In the simulator, colluding nodes already know all momentums.
     case .leak: break
@@ -449,6 +470,7 @@ package final class Simulation {
     try trace(.notified(notice), at: node)
     switch notice {
     case .finalModel: return try advance(node, to: configuration.training.steps)
+    case .uncertified: nodes[node].hasGivenUp = true
     case .stalled: return saveInBackground(nodes[node].machine.checkpoints, of: node)
     case .left: nodes[node].hasLeft = true
     case .stopped: break
@@ -474,6 +496,7 @@ package final class Simulation {
     if isHonest[node] { reportUnconvicted() }
     settle(node)
     nodes[node].condition = .ended
+    nodes[node].endedAt = now
     agreement?.promptWorkers.remove(roster.id(node))
     if end != .finished { checker.lose(node) }
     try trace(.ended(end), at: node)

@@ -78,7 +78,7 @@ extension TraceDigest {
       add(draw)
     case .event(.left): add(15)
     // The messages that cause and follow a notice cover it.
-    case .notified, .warned, .event(.restored), .event(.saved), .event(.cannotSign): break
+    case .notified, .warned, .event(.restored), .event(.saved), .event(.cannotSign), .event(.vouched): break
     case .entered(let generation, _): add(16 << 32 | generation)
     case .event(.timer(let timer)): add(timer)
     case .event(.reconnected(let peer)):
@@ -162,7 +162,7 @@ extension TraceDigest {
     case .inputs(let instance, _): add(22 << 32 | instance.step)
     case .resume: add(20 << 32)
     case .generation: add(21 << 32)
-    case .linger: add(16 << 32)
+    case .ending: add(16 << 32)
     case .fault(let number): add(17 << 32 | number)
     }
   }

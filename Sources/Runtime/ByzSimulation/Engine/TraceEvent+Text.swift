@@ -31,7 +31,8 @@ extension TraceEvent.What: CustomStringConvertible {
     case .event(.cannotSign): "may not sign in this generation"
     case .entered(let generation, _): "enters generation \(generation)"
     case .warned(let warning): "\(warning)"
-    case .event(.timer(.linger)): "linger time ends"
+    case .event(.timer(.ending)): "retry timeout for the end of the run"
+    case .event(.vouched(_, let signers)): "learns the final model of \(signers.text)"
     case .event(.timer(.fault)): "performs a delayed action"
     case .event(.reconnected(let peer)): "reconnects to \(peer)"
     case .event(.convicted(let node)): "learns that \(node) is convicted"
@@ -93,7 +94,7 @@ extension Message {
     case .ping(let step): "ping \(step)"
     case .pong(let step): "pong \(step)"
     case .left(let step): "left \(step)"
-    case .done: "done"
+    case .done(let certificate): certificate.isEmpty ? "done" : "done, with a certificate"
     }
   }
 }

@@ -17,7 +17,7 @@ package struct TraceEvent: Sendable {
     case lost(Message, to: NodeID)
     case reported(Report)
     case notified(Notice)
-    case warned(ResumeWarning)
+    case warned(OperatorWarning)
     case entered(generation: Int, claimants: [NodeID])
     case rejected(from: NodeID, Rejection)
     /// The node can prove that another one equivocated.

@@ -227,7 +227,7 @@ extension TopologyTemplate {
       quorum:\(crashQuorumLines ?? "")
         # Once enough nodes for a step are there, they wait up to ten minutes for the people who start the others.
         start_grace_ms: 600000
-        # At the end, servers wait 3 s for a site that lacks the final model. For slow links:
+        # At the end, nodes serve the final model for up to ten minutes to a site that lacks it. To change that:
         # linger_ms: 60000
       # If you start nodes by hand, each further run with the same keys needs a new id:
       # run_id: second-run

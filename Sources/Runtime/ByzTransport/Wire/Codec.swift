@@ -161,6 +161,7 @@ extension VectorKind {
     case .momentum: .momentum
     case .gatherModel: .gatherModel
     case .checkpoint: .checkpoint
+    case .finalModel: .finalModel
     }
   }
 
@@ -169,7 +170,7 @@ extension VectorKind {
     case .model: .forwardedModel
     case .checkpoint: .forwardedCheckpoint
     case .gatherModel: .forwardedGatherModel
-    case .momentum: preconditionFailure("no node forwards a vector of kind \(self)")
+    case .momentum, .finalModel: preconditionFailure("no node forwards a vector of kind \(self)")
     }
   }
 
@@ -179,6 +180,7 @@ extension VectorKind {
     case .momentum: .momentumRequest
     case .gatherModel: .gatherModelRequest
     case .checkpoint: .checkpointRequest
+    case .finalModel: .finalModelRequest
     }
   }
 }
@@ -242,7 +244,7 @@ extension Codec {
     guard let fields = try? HeaderFields(frame), fields.digest == digest else { return nil }
     switch fields.kind {
     case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint, .forwardedGatherModel,
-      .momentumInput, .gatherInput, .increment:
+      .momentumInput, .gatherInput, .increment, .finalModel:
       return sender(of: fields)
     default:
       return nil
@@ -263,6 +265,7 @@ extension Codec {
     case .momentum: return try vector(.momentum, fields, payload, owner)
     case .gatherModel: return try vector(.gatherModel, fields, payload, owner)
     case .checkpoint: return try vector(.checkpoint, fields, payload, owner)
+    case .finalModel: return try vector(.finalModel, fields, payload, owner)
     case .forwardedModel: return try forwarded(.model, fields, payload, owner)
     case .forwardedCheckpoint: return try forwarded(.checkpoint, fields, payload, owner)
     case .forwardedGatherModel: return try forwarded(.gatherModel, fields, payload, owner)
@@ -270,6 +273,7 @@ extension Codec {
     case .momentumRequest: return .request(.momentum, step: try step(of: fields, without: payload))
     case .gatherModelRequest: return .request(.gatherModel, step: try step(of: fields, without: payload))
     case .checkpointRequest: return .request(.checkpoint, step: try step(of: fields, without: payload))
+    case .finalModelRequest: return .request(.finalModel, step: try step(of: fields, without: payload))
     case .increment:
       let step = try step(of: fields)
       guard let format = configuration.quantization(at: step) else { throw .kind(fields.kind.rawValue) }
@@ -322,8 +326,8 @@ extension Codec {
     case .pong: return .pong(step: try step(of: fields, without: payload))
     case .left: return .left(step: try step(of: fields, without: payload))
     case .done:
-      try requireNothing(in: fields, payload)
-      return .done
+      try requireNothing(in: fields, areVectorsSigned ? nil : payload)
+      return .done(payload == nil ? [] : try statements(in: payload))
     case .refusal, .hello, .credit, .claims: throw .kind(fields.kind.rawValue)
     }
   }

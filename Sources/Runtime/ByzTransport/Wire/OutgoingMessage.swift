@@ -81,9 +81,10 @@ extension Message {
     case .hash(_, _, let hash): SharedBytes(hash.bytes)
     case .resumption(let vote): SharedBytes(vote.bytes)
     case .generation(let vote): SharedBytes(vote.bytes)
-    case .statements(_, let statements): SharedBytes(statements.flatMap(\.bytes))
+    case .done([]): nil
+    case .statements(_, let statements), .done(let statements): SharedBytes(statements.flatMap(\.bytes))
     case .counts(let counts): SharedBytes(counts.bytes)
-    case .request, .incrementRequest, .ping, .pong, .left, .done: nil
+    case .request, .incrementRequest, .ping, .pong, .left: nil
     }
   }
 }

@@ -27,7 +27,7 @@ import ByzProtocol
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each, and of
 /// each hash.
 package enum WireFormat {
-  package static let version: UInt16 = 14
+  package static let version: UInt16 = 15
   /// The length of a header, in bytes.
   package static let headerLength = 64
   /// The length of a topology digest, in bytes.
@@ -64,6 +64,9 @@ package enum WireFormat {
     case momentumRequest = 18
     case gatherModelRequest = 19
     case checkpointRequest = 20
+    case finalModel = 21
+    case finalModelRequest = 22
+    /// The payload, if any, is the `SignedStatement`s of a certificate.
     case done = 32
     /// The payload is `SignedStatement`s, and their topic replaces the elements.
     case statements = 34
@@ -90,6 +93,7 @@ package enum WireFormat {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint, .forwardedGatherModel:
         true
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest, .increment, .incrementRequest: true
+      case .finalModel, .finalModelRequest: true
       case .momentumAgreement, .gatherAgreement, .momentumInput, .gatherInput, .gatherModelHash, .ping, .pong: false
       case .modelHash, .resumption, .generation, .statements, .counts, .left, .done, .hello, .refusal,
         .credit, .claims:

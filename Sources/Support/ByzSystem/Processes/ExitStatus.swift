@@ -41,6 +41,7 @@ package enum RestartEffect: Sendable {
     ExitStatus.completed: .useless,
     ExitStatus.failed: .unknown,
     ExitStatus.stopped: .useless,
+    ExitStatus.uncertified: .useless,
     ExitStatus.unrecoverable: .useless,
     ExitStatus.usage: .useless,
     ExitStatus.crashed: .useless,

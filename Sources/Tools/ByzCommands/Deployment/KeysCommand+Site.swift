@@ -73,8 +73,8 @@ extension KeysCommand {
   private func warningsForSites(in topology: Topology) -> [String] {
     var warnings: [String] = []
     let linger = topology.settings.lingerMilliseconds
-    if linger < ProtocolSettings().lingerMilliseconds {
-      warnings.append("quorum.linger_ms is only \(linger), so a site with a slow link may not get the final model")
+    if linger < 60_000 {
+      warnings.append("quorum.linger_ms is only \(linger), so a site that reboots may not get the final model")
     }
     if let caveat = topology.equalWorkCaveat { warnings.append(caveat) }
     if !topology.agreesOnInputs {

@@ -36,6 +36,7 @@ struct NodeCommand: Command {
         0    the node completed the run
         3    the run stopped early, because workers left
         4    the model diverged, or the privacy budget is spent
+        8    it gave up waiting for the certificate of its final model
         64   wrong usage, an invalid topology, or missing or changed terms
         70   the injected fault 'crash' ended the node
       """)

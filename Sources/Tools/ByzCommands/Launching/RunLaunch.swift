@@ -63,11 +63,12 @@ struct RunLaunch {
   func prepareTopology() throws -> (topology: Topology, terms: Terms?) {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
-    var defaults: [String] = []
+    // A launcher that has all nodes has the result, too, and need not wait for the reboot of a host.
+    var defaults = site == nil ? ["quorum.linger_ms=15000"] : []
     var assignments = options.assignments
     // The terms of sites follow from their files alone.
     if let previous, site == nil {
-      defaults = previous.topology.continuedFields
+      defaults += previous.topology.continuedFields
       if topologyPath == previous.directory.topology { assignments = previous.overrides(with: assignments) }
     }
     // Files beside the topology of a resumed run must not run: it may come from another user.

@@ -69,13 +69,17 @@ struct ModelExport {
       note("note: the file gets no certificate, since servers sign only the model after the last step")
       return nil
     }
+    guard directory.readSummary()?.traceDigest == nil else {
+      note("note: the file gets no certificate, since the servers of a simulated run have no keys")
+      return nil
+    }
     let certificate = directory.certificate(ofModel: topology.exportedHash(of: model.parameters), in: topology)
     let count = certificate?.signatures.count ?? 0
     if count < topology.quorums.certificateSize {
       note(
-        "warning: this directory has signatures of \(count) servers for this model, and a certificate needs "
-          + "\(topology.quorums.certificateSize). The others have ended with another model, or their signatures have "
-          + "not arrived here; \(executableName) collect merges those of other sites")
+        "warning: this directory has \(count) of the \(topology.quorums.certificateSize) signatures that a certificate "
+          + "of this model needs. \(executableName) collect merges those of other sites. If the other servers have not "
+          + "signed it, resume the run with all honest ones")
     }
     return certificate
   }

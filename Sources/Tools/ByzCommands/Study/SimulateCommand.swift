@@ -19,7 +19,8 @@ struct SimulateCommand: Command {
 
       The topology's 'simulation' section sets delays, message loss and restarts.
 
-      Exit status: 0 on success, 1 on failure, 64 for wrong usage, 130 after an interrupt.
+      Exit status: 0 on success, 1 on failure, 8 if no honest node got a certificate, 64 for wrong usage, 130 after \
+      an interrupt.
       """)
 
   @Argument(

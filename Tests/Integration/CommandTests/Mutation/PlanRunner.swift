@@ -129,7 +129,7 @@ struct PlanRunner {
     case 1: return [(codec.header(of: .request(.model, step: step)), 0)]
     case 2: return [(codec.header(of: .request(.gatherModel, step: step)), 0)]
     case 3: return [(codec.header(of: .request(.momentum, step: step)), 0)]
-    case 4: return [(codec.header(of: .done), 0)]
+    case 4: return [(codec.header(of: .done([])), 0)]
     case 5: return integer(.vector(.model, step: step, vector), elements)
     case 6: return integer(.vector(.gatherModel, step: step, vector), elements)
     case 7:

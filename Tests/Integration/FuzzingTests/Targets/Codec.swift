@@ -52,12 +52,13 @@ extension FuzzTarget {
       case .agreement(let message): try demand(message.bytes.elementsEqual(payload), "the payload is not \(message)")
       case .resumption(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
       case .generation(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
-      case .statements(_, let statements):
+      case .done([]): try demand(frames.count == 1, "\(message) has a payload")
+      case .statements(_, let statements), .done(let statements):
         try demand(statements.flatMap(\.bytes).elementsEqual(payload), "the payload is not \(statements)")
       case .counts(let counts):
         try demand(
           counts.bytes.elementsEqual(payload) && counts.isPossible(in: Run.steps), "the payload is not \(counts)")
-      case .request, .incrementRequest, .ping, .pong, .left, .done:
+      case .request, .incrementRequest, .ping, .pong, .left:
         try demand(frames.count == 1, "\(message) has a payload")
       }
     case .hello(let sender):
@@ -117,9 +118,10 @@ private enum Run {
       case .agreement(let message): return [[8] + header + message.bytes]
       case .resumption(let vote): return [[8] + header + vote.bytes]
       case .generation(let vote): return [[8] + header + vote.bytes]
-      case .statements(_, let statements): return [[8] + header + statements.flatMap(\.bytes)]
+      case .done([]): return [[0] + header]
+      case .statements(_, let statements), .done(let statements): return [[8] + header + statements.flatMap(\.bytes)]
       case .counts(let counts): return [[8] + header + counts.bytes]
-      case .request, .incrementRequest, .ping, .pong, .left, .done: return [[0] + header]
+      case .request, .incrementRequest, .ping, .pong, .left: return [[0] + header]
       }
     }
     var counts = MomentumCounts()
@@ -137,7 +139,7 @@ private enum Run {
       let (sender, asker) = kind.sender == .worker ? (worker, server) : (server, kind == .model ? worker : server)
       return frames(sender, .vector(kind, step: 3, vector)) + frames(asker, .request(kind, step: 99))
     } + frames(server, .hash(.model, step: 5, Statement.Hash(digest))) + frames(worker, .left(step: 5))
-      + frames(worker, .done) + claimed + increments
+      + frames(worker, .done([])) + frames(worker, .done(statements)) + claimed + increments
       + frames(server, .counts(counts)) + messages.flatMap { frames(server, .agreement($0)) }
       + frames(server, .input(InstanceID(.momentum, step: 3), vector, of: .worker(6)))
       + frames(server, .generation(GenerationVote(GenerationRecord(entered: 1, ready: 2), isComplaining: true)))
@@ -146,7 +148,7 @@ private enum Run {
       + frames(worker, .forwarded(.checkpoint, step: 3, vector, of: .server(1)))
       + frames(worker, .statements(.incarnation, statements)) + [
         [0] + server.hello, [8] + server.refusalHeader + digest,
-      ] + frames(otherRun, .done)
+      ] + frames(otherRun, .done([]))
   }
 
   /// One with relays and a request, and one of a gather that compares memories.

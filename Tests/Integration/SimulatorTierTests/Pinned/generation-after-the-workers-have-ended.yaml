@@ -31,7 +31,6 @@ quorum:
   start_grace_ms: 20
   delta_ms: 10
   retry_ms: 10
-  linger_ms: 200
   retained_steps: 5
   memory_check_every: 3
 checkpoint:

@@ -1,6 +1,6 @@
 # No bug: the stall of Documentation/concepts/quorums.md. It must still happen, and must not with signed vectors.
 name: known-stall
-seed: 120
+seed: 157
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
 training:
   steps: 11

@@ -31,7 +31,6 @@ quorum:
   start_grace_ms: 0
   delta_ms: 10
   retry_ms: 20
-  linger_ms: 200
   retained_steps: 3
   memory_check_every: 1
 checkpoint:

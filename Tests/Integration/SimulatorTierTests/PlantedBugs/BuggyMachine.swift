@@ -28,8 +28,10 @@ struct BuggyMachine: Machine {
   private var checkpointAuthors: [Int: Set<NodeID>] = [:]
   private let adoptionQuorum: Int
   private var hasReportedWait = false
-  private var doneServers: Set<NodeID> = []
-  private let serverQuorum: Int
+  private var generation: Int?
+  /// What the server has signed of final models.
+  private var signedModels: [Statement] = []
+  private var finalModels: [Vector] = []
 
   private static let earlyDistance = 32
 
@@ -38,7 +40,6 @@ struct BuggyMachine: Machine {
     self.bug = bug
     self.signer = signer
     adoptionQuorum = quorums.adoptionQuorum
-    serverQuorum = quorums.servers.quorum
     peers = quorums.nodeIDs.filter { $0 != machine.id }
   }
 
@@ -51,18 +52,21 @@ struct BuggyMachine: Machine {
   }
 
   mutating func handle(_ event: Event, at time: Duration) -> [Action] {
-    if case .received(.done, let sender, _) = event, sender.role == .server { doneServers.insert(sender) }
-    if case (.forgottenWorkers, .timer(.linger)) = (bug, event), doneServers.contains(id),
-      doneServers.count >= serverQuorum
+    if bug == .doneWithoutCertificate, id.role == .worker,
+      case .received(.vector(.finalModel, _, let model), _, _) = event
     {
-      return [.finish]
+      if finalModels.contains(model) { return [.notify(.finalModel(model, contributors: [])), .finish] }
+      finalModels.append(model)
     }
     var actions: [Action] = []
     for event in alteredEvents(event) { actions += machine.handle(event, at: time) }
     for case .send(.ping(let step), let servers) in actions where bug == .ignoredDistance {
       for server in servers { _ = machine.handle(.received(.pong(step: step), from: server), at: time) }
     }
-    for case .send(.done, _) in actions where id.role == .server { doneServers.insert(id) }
+    for case .send(.generation(let vote), _) in actions { generation = vote.record.entered }
+    for case .persistStatement(let signed) in actions where signed.statement.isOfFinalModel {
+      signedModels.append(signed.statement)
+    }
     for case .report(let report) in actions {
       if case .adopted = report { skippedSteps.formUnion(step + 1..<max(step + 1, report.step)) }
       if case .resumed = report { hasResumed = true }
@@ -107,6 +111,9 @@ struct BuggyMachine: Machine {
       if 2 * missing.count < servers.count { return [event] + missing.map { .received(message, from: $0) } }
     case (.staleMomentum, .received(.vector(.momentum, let step, let vector), let sender, let signed)):
       return [event, .received(.vector(.momentum, step: step + 1, vector), from: sender, signed: signed)]
+    case (.certificateOfOwnGeneration, .received(.done(let certificate), _, _))
+    where certificate.contains(where: { $0.statement.generation != generation ?? 0 }):
+      return []
     case (.firstAgreedStep, .restored):
       hasResumed = false
     case (.firstAgreedStep, .received(.resumption, _, _)) where hasResumed:
@@ -155,8 +162,15 @@ struct BuggyMachine: Machine {
     case (.noFinalModel, .notify(.finalModel)): nil
     case (.fixedFirstGrace, .schedule(.grace(.momentum, step: 0), let milliseconds)):
       .schedule(.grace(.momentum, step: 0), afterMilliseconds: min(milliseconds, 10_000))
-    case (.unsentSignatures, .send(.statements(.finalModel, let signed), let receivers)):
-      .send(.statements(.finalModel, signed), to: receivers.filter { $0.role == .server })
+    case (.workersDoNotServe, .send(.vector(.finalModel, _, _), _)) where id.role == .worker: nil
+    case (.oneSignaturePerRun, .send(.statements(.finalModel, let signed), _))
+    where signed.first?.statement.hash != signedModels.first?.hash && !signedModels.isEmpty:
+      nil
+    case (.signerNeverComplains, .send(.generation(let vote), let receivers))
+    where signedModels.last?.generation == vote.record.entered:
+      .send(
+        .generation(GenerationVote(vote.record, isRestarted: vote.isRestarted, isWaiting: vote.isWaiting)),
+        to: receivers)
     case (.earlyGivingUp, .schedule(.inputs(let instance, .decision), _)):
       .schedule(.inputs(instance, .decision), afterMilliseconds: 150)
     case (.unservedCatchUp, .send(.vector(.model, let step, _), _)) where skippedSteps.contains(step): nil

@@ -59,8 +59,6 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case newestCheckpointsOnly = "newest-checkpoints-only"
   /// A node ends at its last step, and does not serve the others.
   case noLingering = "no-lingering"
-  /// A server ends after `linger_ms` if a quorum of servers has said that it is done, whatever workers have said.
-  case forgottenWorkers = "forgotten-workers"
   /// A worker whose training loop has ended sends zeros instead of leaving.
   case zerosAfterLoop = "zeros-after-loop"
   /// A worker ends without the model after the last step.
@@ -85,14 +83,23 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case lateFetch = "late-fetch"
   /// Few servers use the models of a gather without witnesses.
   case unwitnessedGathers = "unwitnessed-gathers"
-  /// Nodes that are behind insist on a quorum of final models, although fewer confirm their median.
-  case unconfirmedMedians = "unconfirmed-medians"
   /// The grace period of the first step does not grow with the time of a gradient.
   case fixedFirstGrace = "fixed-first-grace"
-  /// Workers do not get the servers' signatures of the final model.
-  case unsentSignatures = "unsent-signatures"
-  /// A restarted server does not know which final model it has signed.
-  case forgottenFinalModel = "forgotten-final-model"
+
+  // The weakened variants of the end in Tests/Integration/specification.
+
+  /// A worker ends with a final model that it has from two servers, and waits for no certificate.
+  case doneWithoutCertificate = "done-without-certificate"
+  /// A node ignores the certificates of other generations than its own.
+  case certificateOfOwnGeneration = "certificate-of-own-generation"
+  /// A restarted node has lost its certificate.
+  case resultForgotten = "result-forgotten"
+  /// A server that has signed a final model does not complain about its generation.
+  case signerNeverComplains = "signer-never-complains"
+  /// Workers do not send the final model.
+  case workersDoNotServe = "workers-do-not-serve"
+  /// A server hands out no signature of another final model than its first.
+  case oneSignaturePerRun = "one-signature-per-run"
 }
 
 extension PlantedBug {
@@ -124,11 +131,9 @@ extension PlantedBug {
     case .shortGrace: hooks.configure = { $0.settings.graceMilliseconds = min($0.settings.graceMilliseconds, 12) }
     case .hastyAdoption: hooks.configure = { $0.hooks.awaitsDecisions = false }
     case .unrepairedMemory: hooks.configure = { $0.settings.memoryCheckEvery = 1_000_000 }
-    case .forgottenFinalModel: hooks.disk = { $0.statements.removeAll(where: \.statement.isOfFinalModel) }
+    case .resultForgotten: hooks.disk = { $0.statements.removeAll(where: \.statement.isOfFinalModel) }
     case .lateFetch: hooks.configure = { $0.hooks.capsFetchDelay = false }
     case .unwitnessedGathers: hooks.configure = { $0.hooks.awaitsWitnesses = false }
-    case .unconfirmedMedians:
-      hooks.configure = { $0.hooks.acceptsConfirmedMedians = false }
     case .sentTwice: hooks.hasHonestLinks = false
     case .trustedClaim: hooks.authenticatesPeers = false
     default: break

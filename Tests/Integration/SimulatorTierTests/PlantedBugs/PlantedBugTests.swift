@@ -38,7 +38,6 @@ import Testing
     Case(.noHonestMajority, .quorum, seed: 5_000, steps: 100, .paper),
     Case(.staleMomentum, .quorum, seed: 5_000, steps: 100, .paper),
     Case(.noLingering, .liveness, seed: 20_103, steps: 40, .paper),
-    Case(.forgottenWorkers, .liveness, seed: 5_019, steps: 20, .paper),
     Case(.zerosAfterLoop, .updates, seed: 5_028, steps: 20, .paper),
     Case(.noFinalModel, .result, seed: 5_000, steps: 20, .paper),
     Case(.steplessSignatures, .accountability, seed: 5_000, steps: 40, .hostile),
@@ -62,8 +61,10 @@ import Testing
     Case(.lateFetch, .agreement, seed: 5_692, steps: 4, .agreed),
     Case(.fixedFirstGrace, .agreement, seed: 5_177, steps: 3, .agreed),
     Case(.unwitnessedGathers, .contraction, seed: 5_026, steps: 12, .hostile),
-    Case(.unconfirmedMedians, .liveness, seed: 5_789, steps: 5, .hostile),
-    Case(.unsentSignatures, .certificate, seed: 5_005, steps: 3, .agreed),
+    Case(.doneWithoutCertificate, .result, seed: 5_000, steps: 3, .sites),
+    Case(.certificateOfOwnGeneration, .liveness, seed: 5_853, steps: 3, .sites),
+    Case(.resultForgotten, .liveness, seed: 5_015, steps: 3, .sites),
+    Case(.signerNeverComplains, .liveness, seed: 5_028, steps: 3, .sites),
   ]
 
   @Test(arguments: cases) func isFoundAndReduced(planted: Case) throws {

@@ -1,5 +1,5 @@
-/// What a resuming server's operator should know.
-package enum ResumeWarning: Hashable, Sendable, CustomStringConvertible {
+/// What a node's operator should know.
+package enum OperatorWarning: Hashable, Sendable, CustomStringConvertible {
   /// The servers have voted for a while, and not agreed on a step. `servers` have one of `step`, the newest that an
   /// honest server has, and `needed` are needed.
   case waits(step: Int, servers: [NodeID], needed: Int)
@@ -7,6 +7,8 @@ package enum ResumeWarning: Hashable, Sendable, CustomStringConvertible {
   case startsOver(step: Int)
   /// The run continues from `step`, and this server has a checkpoint of the later step `newest`.
   case repeatsSteps(from: Int, newest: Int)
+  /// This peer has a valid certificate of another final model than this node's.
+  case otherCertificate(at: NodeID)
 
   package var description: String {
     switch self {
@@ -20,6 +22,9 @@ package enum ResumeWarning: Hashable, Sendable, CustomStringConvertible {
     case .repeatsSteps(let step, let newest):
       "continues from step \(step), since too few servers have its newest checkpoint, of step \(newest). That file "
         + "stays until the run has passed it"
+    case .otherCertificate(let peer):
+      "has another certified model than \(peer): the last steps were repeated, and both results were signed. Agree "
+        + "with the other sites on one of them, by its model hash"
     }
   }
 }
