@@ -211,8 +211,10 @@ struct RunWatch {
     let late = awaited
     let serving = honestNodes(where: \.isServing)
     if late.isEmpty {
-      // Nodes that end by themselves have all signatures. If all nodes are here, none is left to serve.
-      if serving.isEmpty || !isOfSite && !isRecent(end) { return .over }
+      // If all nodes are here, none is left to serve. They soon end by themselves, with all signatures, unless they
+      // wait for one that is gone.
+      let maySoonEnd = isRecent(end) && !nodes.values.contains { $0.state.outcome.isGone }
+      if serving.isEmpty || !isOfSite && !maySoonEnd { return .over }
     } else if stage == .training {
       let isEvaluating = late.contains { id in
         transferring.contains(id)

@@ -173,6 +173,16 @@ import Testing
     #expect(try result(of: watch, in: topology)?.outcome == .completed)
   }
 
+  /// Nodes that serve only one that has crashed would not end by themselves.
+  @Test(arguments: [(true, RunWatch.Stage.over), (false, .training)])
+  func nodesGetAMomentToEndUnlessOneIsGone(hasCrashed: Bool, stage: RunWatch.Stage) throws {
+    let topology = try topology()
+    var watch = RunWatch(of: topology, in: directory)
+    _ = try end(servers.prefix(hasCrashed ? 4 : 5) + workers, .completed, in: topology)
+    _ = watch.note(hasCrashed ? [.server(4): .ended(.signalled(9))] : [:], at: 3, now: start)
+    #expect(watch.stage == stage)
+  }
+
   @Test func theResultWaitsForTheLastEvaluation() throws {
     let topology = try topology()
     var watch = RunWatch(of: topology, in: directory)
