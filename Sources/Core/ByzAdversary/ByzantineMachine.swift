@@ -1,12 +1,13 @@
-// ByzAdversary has the attacks and failures that a run can inject into its nodes. A `ByzantineMachine` wraps a node's
-// honest state machine, and passes its events and actions through `Fault`s. `FaultCatalogue` describes and builds all
-// faults, a `FaultSpecification` names those of one node, and a `FaultPlan` has those of a whole run. `Schedule`
-// describes the delays and outages of a simulated network.
+// ByzAdversary has the faults that a run can inject into its nodes: attacks, which make a node Byzantine, and failures,
+// which happen to honest nodes, too. `FaultCatalogue` describes all faults, and a `FaultSpecification` names those of
+// one node. For an attack, a `ByzantineMachine` wraps the node's honest state machine, and passes its events and
+// actions through `Fault`s; a `FaultPlan` has the attacks of a whole run. `NodeFailures` tells a node's driver when to
+// end or pause it, and which messages to delay. `Schedule` describes the delays and outages of a simulated network.
 //
 // A momentum is the update that a worker sends, a forgery is a vector that replaces a true one, and accomplices are
-// faulty nodes that collude. An `InformedAttack` forges from the honest momentums of a step, often with a
-// `DirectionSearch` against the servers' aggregation rule ("the rule"). Servers subtract the aggregate, so the model
-// moves against an attack's direction: -1 raises a weight. An attack's onset is the step that begins its last phase.
+// the other attackers. An `InformedAttack` forges from the honest momentums of a step, often with a `DirectionSearch`
+// against the servers' aggregation rule ("the rule"). Servers subtract the aggregate, so the model moves against an
+// attack's direction: -1 raises a weight. An attack's onset is the step that begins its last phase.
 // Documentation/reference/glossary.md defines the terms of the protocol.
 //
 // Built-in faults perform no I/O. They get the time with each event, and all randomness from the run's seed, so a
@@ -15,13 +16,12 @@
 import ByzNumerics
 import ByzProtocol
 
-/// A faulty node: an honest machine whose events and actions pass through one or more faults.
+/// An attacker: an honest machine whose events and actions pass through one or more faults.
 ///
 /// Actions pass through the faults in order, events in reverse order. The honest machine does not know of the faults,
 /// and so keeps up with the run.
 struct ByzantineMachine: Machine {
   private var honest: any Machine
-  private let initial: any Machine
   private var faults: [any Fault]
   private let configuration: ProtocolConfiguration
   /// In a weighted run, the last element of a momentum is its weight in the aggregation. A forgery gets the weight of
@@ -33,7 +33,6 @@ struct ByzantineMachine: Machine {
   init(_ honest: any Machine, playing faults: [any Fault], in configuration: ProtocolConfiguration) {
     self.configuration = configuration
     self.honest = honest
-    initial = honest
     self.faults = faults
   }
 
@@ -58,7 +57,6 @@ struct ByzantineMachine: Machine {
           continue
         }
         let interception = faults[index].intercept(event)
-        if interception.resetsMachine { honest = initial }
         passed += interception.events
         actions += rewritten(Self.tagged(interception.actions, by: index, among: faults.count), from: index + 1)
       }

@@ -43,8 +43,6 @@ struct Interception: Sendable {
   /// The events for the honest machine, or for the previous fault, in order.
   var events: [Event] = []
   var actions: [Action] = []
-  /// Whether the honest machine returns to its initial state before it handles `events`.
-  var resetsMachine = false
 }
 
 extension Action {
@@ -61,7 +59,7 @@ extension Action {
     case .report(.inputs(let step, _)): step
     case .save(let checkpoint): checkpoint.step
     case .schedule, .notify, .warn, .persistGenerations, .enter, .persistSigningLimit, .persistStatement,
-      .persistResult, .convict, .reject, .finish, .crash:
+      .persistResult, .convict, .reject, .finish:
       nil
     }
   }

@@ -6,6 +6,8 @@ package struct Tree: Sendable {
     package let key: String
     package var origin: Origin
     package var value: Tree
+    /// Whether `set` has written the entry, and not the document.
+    package fileprivate(set) var isOverride = false
 
     package init(key: String, origin: Origin, value: Tree) {
       self.key = key
@@ -80,6 +82,7 @@ extension Tree {
         entries.append(Entry(key: key, origin: value.origin, value: Tree(content: .mapping([]), origin: value.origin)))
       }
       if entries[index].value.isNull { entries[index].origin = value.origin }
+      if path.count == 1 { entries[index].isOverride = true }
       try entries[index].value.set(path.dropFirst(), to: value, walked: here)
       content = .mapping(entries)
     case .sequence(var items):

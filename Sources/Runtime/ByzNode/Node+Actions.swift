@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzMetrics
 import ByzNumerics
 import ByzProtocol
@@ -19,6 +20,7 @@ extension Node {
     if let failure = CustomFunctions.shared.failure { return lifecycle.fail("\(failure)") }
     for action in actions where lifecycle.isActive { try perform(action) }
     if lifecycle.isActive, let failure = VectorStore.current?.failure { end(ofStore: failure) }
+    try beginDueFailures()
   }
 
   func end(ofStore failure: String) {
@@ -27,13 +29,14 @@ extension Node {
   }
 
   func perform(_ action: Action) throws {
+    failures.observe(action)
     switch action {
     case .send(let message, let receivers):
       if let step = message.committedStep, topology.areVectorsSigned {
         updateRestartRecord { try $0.note(signing: SigningPosition(generation: generation, step: step)) }
       }
       watchdog.note(sending: message, to: receivers)
-      if lifecycle.isActive { try links.send(message, nil, to: receivers) }
+      if lifecycle.isActive { try transmit(action) }
     case .computeGradient(let step, let draw, let poison, let work, let parameters):
       gradients?.compute(step: step, draw: draw, poison: poison, work: work, at: parameters, in: generation)
     case .schedule(let timer, let milliseconds):
@@ -58,8 +61,8 @@ extension Node {
       try enter(generation, saving: retained, claimants: claimants)
     case .persistSigningLimit(let position):
       updateRestartRecord { try $0.persistSigningLimit(below: position) }
-    case .forward(let message, let signed, let receivers):
-      try links.send(message, signed, to: receivers)
+    case .forward, .garble:
+      try transmit(action)
     case .persistStatement(let signed) where signed.statement.isOfFinalModel:
       updateRestartRecord {
         try $0.note(signing: SigningPosition(generation: generation, step: topology.training.steps))
@@ -76,15 +79,11 @@ extension Node {
     case .diverge(let step):
       lifecycle.fail(NodeOutcome.divergence(of: id.role, at: step), as: .diverged, status: ExitStatus.unrecoverable)
     case .finish:
+      try beginDueFailures()
+      try sendHeldMessages()
       lifecycle.finish(.completed)
-    case .crash:
-      logger.info("\(id) crashes: its fault says so")
-      directory.record(StatusEvent(.kill), of: id)
-      exitAsCrashed()
     case .leak(let message, let sender):
       try (links as? Transport)?.leak(message, of: sender)
-    case .garble(let message, let receivers, let damages):
-      try (links as? Transport)?.garble(message, to: receivers, damages)
     }
   }
 
@@ -100,6 +99,7 @@ extension Node {
     lifecycle.enterGeneration()
     watchdog.isFinishing = false
     gradients?.validated = nil
+    try sendHeldMessages()
     links.enter(generation: generation)
     timers.cancelAllButFaults()
     checkpoints.saveAndWait(retained)

@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzModels
 import ByzNumerics
 import ByzProtocol
@@ -13,9 +14,11 @@ import Logging
 /// What arrives from the links, the timers and the other threads.
 extension Node {
   func waitAndHandle() throws {
-    try links.poll(atMost: min(timers.millisecondsToNext ?? .max, Health.turnMilliseconds)) { event in
+    let wait = min(timers.millisecondsToNext ?? .max, millisecondsToNextFailureEvent ?? .max, Health.turnMilliseconds)
+    try links.poll(atMost: wait) { event in
       if lifecycle.isActive { try handle(event) }
     }
+    try advanceFailures()
     for event in mailbox.takeAll() { try handle(event) }
     for timer in timers.takeDue() where lifecycle.isActive { try pass(.timer(timer)) }
     log.trimIfDue()
@@ -26,6 +29,7 @@ extension Node {
 
   func handle(_ event: LinkEvent) throws {
     switch event {
+    case .event(.received(_, let peer, _)) where failures.isCutOff(from: peer): break
     case .event(let event):
       if case .received(_, let sender, _) = event { watchdog.noteMessage(from: sender) }
       if case .received(.vector(.model, step: 0, let model), let sender, _) = event, let gradients {
@@ -102,6 +106,8 @@ extension Node {
       record.note(detailsOf: sample)
     case .spent(let step, let epsilon):
       record.note(epsilon: epsilon, step: step)
+    case .injection:
+      try takeInjection()
     case .interrupted where lifecycle.hasResult:
       lifecycle.finish(.completed)
     case .interrupted:

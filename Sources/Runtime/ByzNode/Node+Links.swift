@@ -91,7 +91,7 @@ extension Transport {
     let keys = secretKey.map { LinkKeys(secretKey: $0, publicKeys: topology.publicKeys) }
     try self.init(
       topology.codec(of: node, terms: terms), endpoints: topology.endpoints(for: node), keys: keys,
-      bus: topology.bus(of: node), isHonest: topology.faults[node] == nil, host: host, isTest: isTest)
+      bus: topology.bus(of: node), isHonest: topology.isHonest(node), host: host, isTest: isTest)
   }
 }
 

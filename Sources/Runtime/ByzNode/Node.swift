@@ -6,6 +6,7 @@
 // One thread owns the machine and the links. `Gradients`, `Evaluations` and `CheckpointWriter` work on other threads,
 // so that the node serves its peers meanwhile. Other threads reach the main one through a `Mailbox`.
 
+import ByzAdversary
 import ByzCrypto
 import ByzMetrics
 import ByzModels
@@ -55,6 +56,7 @@ package final class Node {
   var timers = TimerQueue()
   var lifecycle = Lifecycle.running
   var generation: Int
+  var failures: NodeFailures
 
   // The work of a worker or of a server; nil in the other role, and before `run`.
   var gradients: Gradients?
@@ -103,6 +105,7 @@ package final class Node {
     log = NodeLog(logger, of: id, in: topology, directory: directory)
     initialModels = InitialModelCheck(in: topology, logger: logger)
     self.directory = directory
+    failures = NodeFailures(of: id, faults: topology.faults, in: topology.quorums, seed: topology.seed)
     try Self.checkSocketPaths(of: id, in: topology)
     let placement = VectorPlacement(topology)
     let stores = placement.storeSettings(of: id, in: directory).map { placement.divide($0, of: id) }
@@ -171,6 +174,8 @@ package final class Node {
   package func run() throws -> NodeSummary {
     let interruption = Interruption { [mailbox] in mailbox.post(.interrupted) }
     defer { interruption.cancel() }
+    let injections = watchInjections()
+    defer { injections.cancel() }
     logger.info("\(id) started with topology digest \(topology.digestText) as process \(getpid())")
     startWork()
     defer {
@@ -180,6 +185,7 @@ package final class Node {
       metricsPage?.stop()
     }
     watchdog.start()
+    continueFailures()
     try pass(.start)
     while lifecycle.isActive {
       try waitAndHandle()

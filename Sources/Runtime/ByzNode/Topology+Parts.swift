@@ -5,10 +5,10 @@ import ByzPythonBridge
 import ByzTopology
 
 extension Topology {
-  /// What the faulty nodes of a real run know of each other.
+  /// What the attackers of a real run know of each other.
   package var faultPlan: FaultPlan { faultPlan(channel: buses.isEmpty ? .none : .bus) }
 
-  /// What the faulty nodes know of each other if they get honest momentums through `channel`.
+  /// What the attackers know of each other if they get honest momentums through `channel`.
   package func faultPlan(channel: FaultPlan.Channel) -> FaultPlan {
     var plan = FaultPlan(faults, channel: channel) {
       CustomFunctions.shared.call($0, of: $1, knowing: $2)
@@ -17,14 +17,14 @@ extension Topology {
     return plan
   }
 
-  /// The initial state machine of `id`, wrapped in its fault if it has one. Real and simulated nodes use the same.
+  /// The initial state machine of `id`, wrapped in its attack if it has one. Real and simulated nodes use the same.
   ///
   /// - Parameters:
   ///   - id: the node.
   ///   - checkpoints: its checkpoints of a run that was stopped; nil in a new run.
   ///   - previous: what its previous process has promised; nil if it has no record of this run.
   ///   - configuration: the protocol settings of the run.
-  ///   - faultPlan: all faulty nodes, and how they collude.
+  ///   - faultPlan: all attackers, and how they collude.
   ///   - signing: the node's signer and signing record; nil where vectors are not signed.
   ///   - initialParameters: returns theta_0. Only a server without checkpoints calls it.
   package func machine(
@@ -33,12 +33,12 @@ extension Topology {
     initialParameters: () throws -> Vector
   ) throws -> any Machine {
     var own = configuration
-    // Faults change vectors, and would have no effect on most workers otherwise.
-    own.sendsWholeModels = faults[id] != nil
+    // Attacks change vectors, and would have no effect on most workers otherwise.
+    own.sendsWholeModels = !isHonest(id)
     let honest = try own.honestMachine(
       of: id, resuming: checkpoints, after: previous, workShare: nodes[id]?.workShare ?? 1, signing: signing,
       initialModel: initialParameters)
-    guard let fault = faults[id] else { return honest }
+    guard let fault = faults[id]?.attack else { return honest }
     return FaultCatalogue.machine(honest, playing: fault, in: configuration, seed: seed, faultPlan: faultPlan)
   }
 }

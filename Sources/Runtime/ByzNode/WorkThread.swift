@@ -114,6 +114,8 @@ enum NodeEvent: Sendable {
   case failed(String, status: Int32? = nil)
   /// The worker's program runs, or its examples are loaded.
   case ready
+  /// `byzsgd inject` may have left a failure for the node.
+  case injection
   /// The process received a signal to stop.
   case interrupted
   /// A request for the node's current metrics.

@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzMetrics
 import ByzModels
 import ByzNode
@@ -40,6 +41,8 @@ package final class SimulatedRun {
   private var noise: HonestNoise
   private var proofs: [NodeID: [(holder: NodeID, evidence: Evidence)]] = [:]
   private let isInterrupted: () -> Bool
+  /// Whether the nodes write events. Without failures, these would tell nothing.
+  private let hasEvents: Bool
   private var sources: [(node: NodeID, source: any GradientSource)] = []
 
   /// Ends the run after an interruption, or when it cannot complete.
@@ -59,6 +62,7 @@ package final class SimulatedRun {
     self.isInterrupted = isInterrupted
     self.showProgress = showProgress
     noise = HonestNoise(in: topology)
+    hasEvents = !topology.failures.isEmpty || topology.hasRestarts || !topology.schedule.cuts.isEmpty
     for node in topology.quorums.nodeIDs {
       let clock = NodeClock.virtual { [unowned self] in now.seconds }
       records[node] = try NodeRecord(of: node, in: topology, directory: directory, clock: clock)
@@ -185,7 +189,7 @@ package final class SimulatedRun {
         ($0, NodeOutcome(nodeOutcome(of: $0), hasFailed: failures[$0] != nil))
       })
     if [.diverged, .failed].contains(RunResult(nodeOutcomes, in: topology).outcome) { throw Stop() }
-    if topology.faults[node] == nil, let reason = nodeOutcomes[node]?.reason {
+    if topology.isHonest(node), let reason = nodeOutcomes[node]?.reason {
       display.show(
         "\(node) ended at step \(records[node]?.step ?? 0): \(reason.sanitized(atMost: NodeOutcome.maxReasonLength))")
     }
@@ -220,6 +224,7 @@ package final class SimulatedRun {
       outcome = hasFinished ? .completed : .interrupted
       reason = nil
     }
+    write(StatusEvent(.ended, at: now.seconds, error: reason, outcome: outcome), of: node)
     // `endPrograms` writes the final models of those workers that need a file.
     let saved = checkpoint.map { node.role == .server ? $0 : Checkpoint(step: $0.step, momentum: $0.momentum) }
     _ = try record.finish(
@@ -267,23 +272,30 @@ extension SimulatedRun {
       validated[node] = nil
       notices[node] = nil
       finalModels[node] = nil
+      for kind in [StatusEvent.Kind.started, .training] { write(StatusEvent(kind, at: now.seconds), of: node) }
       // The record has noted the first start itself.
       if !hasStarted.insert(node).inserted {
         records[node]?.noteRestart(after: traffic[node] ?? TrafficCounters())
         traffic[node]?.sent = [:]
       }
     case .convicted(let evidence):
-      if topology.faults[node] == nil { proofs[evidence.author, default: []].append((node, evidence)) }
+      if topology.isHonest(node) { proofs[evidence.author, default: []].append((node, evidence)) }
     case .warned(let warning):
-      if topology.faults[node] == nil { display.show("warning: \(node) \(warning)") }
+      if topology.isHonest(node) { display.show("warning: \(node) \(warning)") }
     case .entered(let generation, let claimants):
       records[node]?.note(generation: generation, claimants: claimants)
       validated[node] = nil
       notices[node] = nil
+    case .injected(let failure):
+      write(StatusEvent(.injected, at: now.seconds, failure: failure), of: node)
+    case .continued:
+      write(StatusEvent(.continued, at: now.seconds), of: node)
     case .stopped, .event, .lost:
       break
     }
   }
+
+  private func write(_ event: StatusEvent, of node: NodeID) { if hasEvents { directory.record(event, of: node) } }
 
   private func withExactNoise(_ report: Report) -> Report {
     guard case .updated(let step, let parameters, let contributors, let selected, var sample?) = report else {

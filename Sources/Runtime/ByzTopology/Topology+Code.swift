@@ -125,13 +125,13 @@ package struct CodeConsent: Sendable {
     let origin = Origin.option("--set", "")
     var tree = Tree(content: .mapping([]), origin: origin)
     for assignment in assignments { try? Assignment(option: assignment).apply(to: &tree) }
-    for fault in faults { try? Assignment(fault: fault).apply(to: &tree) }
+    let faultOptions = faults.compactMap { try? Tree.Entry(fault: $0) }
     let directory = TopologyFile(path: path).directory
     let root = Field(path: "", origin: origin, value: tree, problems: Problems())
     func field(_ names: String...) -> Field { names.reduce(root) { Section<String>($0, known: [$1])[$1] } }
     let functions =
       [field("training", "aggregation").aggregationRule(in: directory)?.specification.rule].compactMap(\.self)
-      + FaultValues(field("faults"), directory: directory).specifications.values.flatMap(\.parts)
+      + FaultValues(field("faults"), options: faultOptions, directory: directory).allParts
     let app = field("model", "flower").path(in: directory).map { ProgramSource(named: $0).path }
     var consent = self
     consent.optionFiles +=

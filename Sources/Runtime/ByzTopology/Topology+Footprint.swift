@@ -48,8 +48,8 @@ extension Topology {
   }
 
   /// Whether the sockets of `node` are in a process of their own, as they are where strangers can connect.
-  /// A faulty node has them in its own process, since `LinkHost` sends only what honest nodes send.
-  package func hasLinkProcess(_ node: NodeID) -> Bool { isReachable && faults[node] == nil }
+  /// An attacker has them in its own process, since `LinkHost` sends only what honest nodes send.
+  package func hasLinkProcess(_ node: NodeID) -> Bool { isReachable && isHonest(node) }
 
   /// What `nodes` need together among honest peers.
   package func footprint(of nodes: [NodeID]) -> Footprint {

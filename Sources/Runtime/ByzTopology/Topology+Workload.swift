@@ -36,8 +36,9 @@ extension Topology {
       throw TopologyError(problems: ["training.\(balanceKey): \(problem)"])
     }
     if let problem = described.filterProblem { throw TopologyError(problems: ["protocol: \(problem)"]) }
-    let unfit = faults.sorted { $0.key < $1.key }.compactMap { node, fault in
-      FaultCatalogue.violation(of: fault, on: model.trainedTensors).map { "faults.\(node): \($0)" }
+    let unfit = faults.sorted { $0.key < $1.key }.compactMap { node, fault -> String? in
+      let tooLate = described.knowsSteps ? FaultCatalogue.violation(of: fault, inRunOf: training.steps) : nil
+      return (tooLate ?? FaultCatalogue.violation(of: fault, on: model.trainedTensors)).map { "faults.\(node): \($0)" }
     }
     if !unfit.isEmpty { throw TopologyError(problems: unfit) }
     if let problem = described.programProblem ?? described.bestMetricProblem {

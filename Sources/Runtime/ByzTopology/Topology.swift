@@ -45,7 +45,7 @@ package struct Topology: Sendable, Equatable {
   package var security: Security
   /// Every node of the run, with its host and address if known.
   package var nodes: [NodeID: NodePlacement]
-  /// The faults to inject; nodes without one are honest.
+  /// The attacks and failures to inject.
   package var faults: [NodeID: FaultSpecification]
   /// The behaviour of the network and the nodes in simulated runs.
   package var schedule: Schedule
@@ -344,14 +344,7 @@ extension Topology {
   /// Missing protection and fields without an effect, a sentence each. The run is permitted nevertheless.
   package var warnings: [String] {
     exposureWarnings + quorums.warnings(under: rule, settings) + leavingWarnings + protocolWarnings + graceWarnings
-      + gatherWarnings
-      + ignoredFields
-      + excessFaults.map { quorum in
-        let faulty = quorum.nodes.count
-        let role = quorum.role.rawValue
-        return "\(faulty) \(role)\(faulty == 1 ? " has a fault" : "s have faults") but \(role)s.byzantine is "
-          + "\(quorum.bound): this run exceeds the bounds, and nothing is guaranteed"
-      }
+      + gatherWarnings + ignoredFields + warningsOnBounds()
   }
 
   /// A warning if anyone on a server's network could impersonate nodes.
@@ -365,15 +358,4 @@ extension Topology {
         + "anyone there can impersonate every node, so the bounds on Byzantine nodes do not hold"
     ]
   }
-
-  /// The roles with more faulty nodes than may be Byzantine, unless these only crash, and the run tolerates that.
-  private var excessFaults: [WeakQuorum] {
-    weakQuorums(in: faults.keys).filter { faulty in
-      let onlyCrash = faulty.nodes.allSatisfy { faults[$0]?.parts.map(\.name) == ["crash"] }
-      return !onlyCrash || !tolerance(of: faulty.nodes).mayCrash
-    }
-  }
-
-  /// Whether more nodes have faults than the run tolerates.
-  package var isBeyondBounds: Bool { !excessFaults.isEmpty }
 }

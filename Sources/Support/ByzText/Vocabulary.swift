@@ -22,7 +22,8 @@ package enum Vocabulary: String {
         "quorum.delta_floor_ms": "Delta is no longer measured; set 'quorum.delta_ms'",
         "training.pull": "synchronous runs now always use the filters; 'protocol: agreed' checks models by hashes",
       ]
-    case .rule, .fault, .attack, .preAggregation, .partition: [:]
+    case .fault: ["hang": "write pause:step=STEP,ms=MILLISECONDS"]
+    case .rule, .attack, .preAggregation, .partition: [:]
     }
   }
 
@@ -40,7 +41,8 @@ package enum Vocabulary: String {
     case .fault, .attack:
       [
         "alie": "little-is-enough", "ipm": "fall-of-empires", "gaussian": "random", "noise": "random",
-        "badnets": "backdoor", "kill": "crash", "pause": "hang", "delay": "slow", "straggler": "slow",
+        "badnets": "backdoor", "kill": "crash", "reboot": "restart", "cut": "partition", "delay": "slow",
+        "straggler": "slow",
       ]
     default: [:]
     }

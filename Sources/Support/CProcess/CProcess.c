@@ -20,6 +20,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
+#include <time.h>
 #include <unistd.h>
 
 const short byz_spawn_setsid = POSIX_SPAWN_SETSID;
@@ -159,4 +160,20 @@ int byz_open_process(pid_t process) { return (int)syscall(SYS_pidfd_open, proces
 
 int byz_signal_process(int descriptor, int signal) {
   return (int)syscall(SYS_pidfd_send_signal, descriptor, signal, NULL, 0);
+}
+
+static void do_nothing(int signal) { (void)signal; }
+
+int byz_pause_for(int64_t milliseconds) {
+  // The timer repeats, since it may first fire before the process has stopped. Linux does not repeat an ignored signal.
+  const struct sigaction action = {.sa_handler = do_nothing, .sa_flags = SA_RESTART};
+  const struct itimerspec times = {
+      .it_value = {.tv_sec = milliseconds / 1000, .tv_nsec = milliseconds % 1000 * 1000000},
+      .it_interval = {.tv_nsec = 10 * 1000000}};
+  struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGCONT};
+  timer_t timer;
+  if (sigaction(SIGCONT, &action, NULL) != 0 || timer_create(CLOCK_MONOTONIC, &event, &timer) != 0) return -1;
+  const int result = timer_settime(timer, 0, &times, NULL) == 0 ? raise(SIGSTOP) : -1;
+  timer_delete(timer);
+  return result;
 }

@@ -1,96 +1,85 @@
+import ByzAdversary
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
 import ByzText
 import Foundation
 
-/// Kills, restarts or pauses a node that runs on this host.
+/// Makes a node that runs on this host fail. Only the node's account can, since each way needs a signal.
 ///
-/// The node gets only a signal. Its launcher reads in the node's events whether to start it again.
+/// For a crash or a restart, the node is killed, which also works if it hangs. Its launcher reads in the node's events
+/// whether to start it again. All other failures are handed to the node, which also ends them.
 package struct Injection {
+  private let failure: InjectedFailure
   private let node: NodeID
   private let directory: RunDirectory
+  /// Nil for the restart of a node that is down.
+  private var target: ProcessHandle?
 
   private static let pollMilliseconds: Int32 = 20
-  /// A new process may have to check its sealed program before it takes its lock.
-  private static let restartTimeout = Duration.seconds(60)
+  /// A new process may have to check its sealed program before it takes its lock, and then to load a large model.
+  private static let startTimeout = Duration.seconds(60)
 
-  package init(into node: NodeID, in directory: RunDirectory) {
+  /// - Throws: if `node` cannot have `failure` now.
+  package init(of failure: InjectedFailure, into node: NodeID, in directory: RunDirectory) throws {
+    self.failure = failure
     self.node = node
     self.directory = directory
-  }
-
-  /// Ends the node with SIGKILL. A launcher leaves it down. Returns the ID of the process.
-  package func kill() throws -> pid_t {
-    let process = try runningProcess()
-    try end(process, announcing: .kill)
-    return process.pid
-  }
-
-  /// Ends the node with SIGKILL unless it is down, and waits until its launcher has started it again. Returns the ID of
-  /// the new process.
-  package func restart() throws -> pid_t {
-    let old = try process(of: node)
-    guard old?.hasLauncher ?? isLauncherRunning else {
-      _ = try runningProcess()
+    target = try process(of: node)
+    let hasExited = ![nil, .ended(.exited(ExitStatus.completed))].contains(directory.readExit(of: node))
+    guard target != nil || failure.kind == .restart && hasExited && isLauncherRunning else { throw notRunning }
+    if failure.kind == .restart, target?.hasLauncher == false {
       throw RunDirectoryFailure(
         description:
-          "no launcher has started \(node), so none can restart it; use kill, and let its supervisor start it")
+          "no launcher has started \(node), so none can restart it; use crash, and let its supervisor start it")
     }
-    if let old {
-      try end(old, announcing: .restart)
-    } else if [nil, .ended(.exited(ExitStatus.completed))].contains(directory.readExit(of: node)) {
-      throw notRunning
-    } else {
-      try record(StatusEvent(.restart))
+  }
+
+  /// Returns when the failure has begun.
+  package func begin() throws {
+    if let target, !failure.endsProcess { return try hand(to: target) }
+    guard directory.record(StatusEvent(.injected, failure: failure), of: node) else {
+      throw Failure(description: "cannot write the events in \(RunDirectory.shown(directory.nodeDirectory(of: node)))")
     }
-    let deadline = ContinuousClock.now + Self.restartTimeout
+    try target?.send(signal: SIGKILL)
+    _ = target?.waitForEnd(milliseconds: 10_000)
+  }
+
+  private func hand(to target: ProcessHandle) throws {
+    let path = directory.injection(of: node)
+    // Unlike a rename, a link does not replace the file of another command.
+    let draft = "\(path).\(getpid())"
+    try JSON.write(failure, to: draft)
+    let isLinked = link(draft, path) == 0
+    unlink(draft)
+    guard isLinked else {
+      throw Failure(description: "\(node) has not read \(RunDirectory.shown(path)) yet; wait, or remove that file")
+    }
+    defer { unlink(path) }
+    let deadline = ContinuousClock.now + Self.startTimeout
+    repeat {
+      try target.send(signal: RunDirectory.injectionSignal)
+      let hasEnded = target.waitForEnd(milliseconds: Self.pollMilliseconds)
+      if access(path, F_OK) != 0 { return }
+      if hasEnded { throw notRunning }
+    } while ContinuousClock.now < deadline
+    throw Failure(description: "\(node) does not react, so it may be paused; see \(executableName) status")
+  }
+
+  /// The ID of the node's process. After a restart, this waits until the launcher has started the new one.
+  package func awaitProcess() throws -> pid_t {
+    if let target, failure.kind != .restart { return target.pid }
+    let deadline = ContinuousClock.now + .milliseconds(failure.milliseconds ?? 0) + Self.startTimeout
     while ContinuousClock.now < deadline, directory.readSummary() == nil {
-      if let new = try? process(of: node), new.pid != old?.pid { return new.pid }
+      if let new = try? process(of: node), new.pid != target?.pid { return new.pid }
       poll(nil, 0, Self.pollMilliseconds)
     }
     throw Failure(description: "\(node) has not started again; see \(RunDirectory.shown(directory.log(of: node)))")
   }
 
-  /// Pauses the node with SIGSTOP, and continues it after `duration`, or when this process is interrupted.
-  ///
-  /// - Parameter paused: gets the ID of the process once it is paused.
-  /// - Returns: false if the node has ended meanwhile.
-  package func pause(for duration: Duration, paused: (pid_t) -> Void) throws -> Bool {
-    let process = try runningProcess()
-    let interruption = Interruption()
-    defer { interruption.cancel() }
-    try record(StatusEvent(.paused, isInjected: true))
-    try process.send(signal: SIGSTOP)
-    paused(process.pid)
-    let deadline = ContinuousClock.now + duration
-    while ContinuousClock.now < deadline, !interruption.isRaised {
-      if process.waitForEnd(milliseconds: Self.pollMilliseconds) { return false }
-    }
-    try process.send(signal: SIGCONT)
-    directory.record(StatusEvent(.continued), of: node)
-    return true
-  }
-
-  private func end(_ process: ProcessHandle, announcing kind: StatusEvent.Kind) throws {
-    try record(StatusEvent(kind))
-    try process.send(signal: SIGKILL)
-    _ = process.waitForEnd(milliseconds: 10_000)
-  }
-
-  private func record(_ event: StatusEvent) throws {
-    if directory.record(event, of: node) { return }
-    throw Failure(description: "cannot write the events in \(RunDirectory.shown(directory.nodeDirectory(of: node)))")
-  }
-
   /// Nodes end with their launcher.
   private var isLauncherRunning: Bool {
     directory.presentNodes.contains { (try? process(of: $0))?.hasLauncher == true }
-  }
-
-  private func runningProcess() throws -> ProcessHandle {
-    guard let process = try process(of: node) else { throw notRunning }
-    return process
   }
 
   private var notRunning: RunDirectoryFailure {

@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
@@ -30,7 +31,7 @@ package struct StartPolicy: Codable, Sendable {
 ///
 /// A node is restarted with exponential backoff if `RestartEffect` says that this helps. Where that is unknown, it is
 /// tried only soon after another restart, or after one of the host, whose data may appear later than its SSH server.
-/// Nodes that users start by hand are watched, too. `byzsgd inject` overrides all this with an event of the node.
+/// Nodes that users start by hand are watched, too. An injected crash or restart overrides all this.
 final class NodeProcesses {
   private let directory: RunDirectory
   private let executable: String
@@ -113,6 +114,10 @@ final class NodeProcesses {
       return true
     }
 
+    mutating func schedule(afterMilliseconds delay: Int) {
+      nextStart = MonotonicTime(milliseconds: MonotonicTime.now.milliseconds + delay)
+    }
+
     /// Repeats the last delay after a failed start.
     mutating func postpone(at now: MonotonicTime = .now) {
       let failures = max(1, earlyEnds, lastFailure?.count ?? 0)
@@ -165,7 +170,9 @@ final class NodeProcesses {
   var areRunning: Bool { exits.count { !$0.value.isReturning } < children.count }
 
   func wait(milliseconds: Int) {
-    _ = wake.wait(timeout: .now() + .milliseconds(milliseconds))
+    let starts = known.filter(\.value.isReturning).keys.compactMap { restarts[$0]?.nextStart?.milliseconds }
+    let untilStart = starts.min().map { max(1, $0 + 1 - MonotonicTime.now.milliseconds) }
+    _ = wake.wait(timeout: .now() + .milliseconds(min(milliseconds, untilStart ?? .max)))
     update()
   }
 
@@ -210,17 +217,13 @@ final class NodeProcesses {
 
   /// Keeps down or restarts a `node` that has ended, if the user has asked for that. Returns whether the user has.
   private func obeyInjection(into node: NodeID, after exitReason: ExitReason) -> Bool {
-    var request: StatusEvent.Kind?
+    var request: InjectedFailure?
     events[node]?.read { line in
-      if let kind = StatusEvent(line: line)?.event, kind == .kill || kind == .restart { request = kind }
+      if let failure = StatusEvent(line: line)?.failure, failure.endsProcess { request = failure }
     }
     guard let request, exitReason != .exited(ExitStatus.completed) else { return false }
-    if request == .kill {
-      note(.ended(exitReason), of: node)
-    } else {
-      if known[node] == nil { note(.returning(exitReason), of: node) }
-      restart(node)
-    }
+    if let delay = request.milliseconds { restarts[node]?.schedule(afterMilliseconds: delay) }
+    note(request.kind == .restart ? .returning(exitReason) : .ended(exitReason), of: node)
     return true
   }
 

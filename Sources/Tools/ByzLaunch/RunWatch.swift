@@ -91,7 +91,7 @@ struct RunWatch {
   }
 
   private func honestNodes(where isIncluded: (State) -> Bool) -> [NodeID] {
-    nodes.filter { topology.faults[$0.key] == nil && isIncluded($0.value.state) }.keys.sorted()
+    nodes.filter { topology.isHonest($0.key) && isIncluded($0.value.state) }.keys.sorted()
   }
 
   /// Whether one of `nodes` is honest.
@@ -130,7 +130,9 @@ struct RunWatch {
     case (.givenUp, _), (.ended, .some), (.serving, nil):
       return nil
     case (_, .returning):
-      nodes[id]?.state = .returning
+      // Who injects a restart wants to see the node return.
+      let isAwaited = directory.readAccount(of: id, in: topology).injectedEnd != nil
+      nodes[id]?.state = isAwaited ? .running : .returning
       return nil
     case (_, let exit?):
       let outcome = directory.nodeOutcome(of: id, in: topology)
@@ -252,8 +254,8 @@ struct RunWatch {
     case .running, .completed, .stopped: return nil
     case .uncertified: return "\(node) \(Notice.uncertified)"
     case .left(let text): return "\(node) \(text?.sanitized ?? "left")"
-    // Faulty nodes may diverge.
-    case .diverged where topology.faults[node] != nil: return nil
+    // Attackers may diverge.
+    case .diverged where !topology.isHonest(node): return nil
     case .diverged(let text), .interrupted(let text): reason = text
     case .lost(let text): reason = text == "it \(nodeExit)" ? nil : text
     }

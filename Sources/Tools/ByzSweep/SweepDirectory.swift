@@ -110,7 +110,7 @@ extension SweepDirectory {
   /// Deletes the nodes' files except the honest servers' evaluations, from which curves are drawn.
   private func thin(_ run: SweptRun, in made: RunDirectory) throws {
     let topology = run.topology
-    let honest = topology.quorums.serverIDs.filter { topology.faults[$0] == nil }
+    let honest = topology.quorums.serverIDs.filter(topology.isHonest)
     let evaluations = honest.map { server in
       (made.read(made.metrics(of: server), atMost: NodeFile.metrics.limit(in: topology)) ?? Data())
         .split(separator: UInt8(ascii: "\n"))

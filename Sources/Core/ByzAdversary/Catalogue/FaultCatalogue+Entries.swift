@@ -10,12 +10,9 @@ private func share(_ defaultValue: Double, _ explanation: String) -> Parameter {
   Parameter(name: "share", defaultValue: defaultValue, explanation: explanation, range: 0...1)
 }
 
-private func step(_ explanation: String, as name: String = "step") -> Parameter {
-  Parameter(name: name, defaultValue: nil, isRequired: true, explanation: explanation, range: 0...1e9, isInteger: true)
-}
-
-private func milliseconds(_ name: String, _ defaultValue: Double, _ explanation: String) -> Parameter {
-  .integer(name, defaultValue, in: 0...1e6, explanation)
+private func step(_ explanation: String) -> Parameter {
+  Parameter(
+    name: "step", defaultValue: nil, isRequired: true, explanation: explanation, range: 0...1e9, isInteger: true)
 }
 
 extension FaultCatalogue {
@@ -231,7 +228,7 @@ extension FaultCatalogue {
     ) { Unfair(factor: -$0.float("scale"), quorums: $0.configuration.quorums) },
   ]
 
-  /// Faults that withhold vectors. Nodes with these faults still collude.
+  /// Attacks that withhold vectors.
   static let silences: [FaultDescription] = [
     FaultDescription("silent", summary: "sends requests, but no vectors") {
       Silent(node: $0.node, configuration: $0.configuration)
@@ -255,60 +252,30 @@ extension FaultCatalogue {
     ) { Partial(share: $0.float("share"), step: $0.integer("step"), seed: $0.seed) },
   ]
 
-  /// Faults of a node's links. The node itself is honest.
-  static let links: [FaultDescription] = [
-    FaultDescription(
-      "slow",
-      [
-        milliseconds("ms", 20, "the delay in milliseconds"),
-        milliseconds("spread_ms", 0, "the longest additional random delay in milliseconds"),
-      ], colludes: false,
-      summary: "delays every message"
-    ) { setting in
-      UnreliableLinks(generator: setting.links) {
-        [setting.integer("ms") + $0.index(below: setting.integer("spread_ms") + 1)]
-      }
-    },
+  /// Attacks with true vectors, which arrive late, damaged or too often.
+  static let disruptions: [FaultDescription] = [
     FaultDescription(
       "dawdle",
       [
         share(0.9, "the delay, as a share of the time that receivers wait"),
         .integer("victims", 0, in: 0...1e9, "if not 0: delays only messages to nodes whose index is below this number"),
-      ], colludes: false,
+      ],
       summary: "sends each message just before receivers stop waiting"
     ) { Dawdle(share: $0.number("share"), victims: $0.integer("victims"), configuration: $0.configuration) },
-    FaultDescription(
-      "drop", [share(0.1, "the probability for each message")], colludes: false, summary: "loses some of its messages"
-    ) { setting in
-      UnreliableLinks(generator: setting.links) { $0.uniform() < setting.float("share") ? [] : [nil] }
-    },
-    FaultDescription(
-      "duplicate", [share(0.5, "the probability for each message")], colludes: false,
-      summary: "sends some messages twice"
-    ) { setting in
-      UnreliableLinks(generator: setting.links) { $0.uniform() < setting.float("share") ? [nil, nil] : [nil] }
-    },
-    FaultDescription(
-      "reorder", [share(0.5, "the probability for each message"), milliseconds("ms", 10, "the delay in milliseconds")],
-      colludes: false, summary: "delays some messages, so that later ones overtake them"
-    ) { setting in
-      UnreliableLinks(generator: setting.links) {
-        [$0.uniform() < setting.float("share") ? setting.integer("ms") : nil]
-      }
-    },
     FaultDescription(
       "corrupt",
       [
         share(0.1, "the probability for each message"),
         .integer("bytes", 1, in: 1...1000, "the number of damaged bytes"),
       ],
-      colludes: false,
       summary: "damages random bytes of some messages",
       details: "It does so for each receiver separately. Half of the damage hits the header, and half hits the vector, "
         + "which has no checksum and may stay valid."
-    ) { Corrupt(share: $0.float("share"), bytes: $0.integer("bytes"), generator: $0.links) },
+    ) {
+      Corrupt(share: $0.float("share"), bytes: $0.integer("bytes"), generator: $0.generator(for: RandomPurpose.links))
+    },
     FaultDescription(
-      "flood", [.integer("copies", 20, in: 0...10_000, "the number of additional copies")], colludes: false,
+      "flood", [.integer("copies", 20, in: 0...10_000, "the number of additional copies")],
       summary: "sends every message many times"
     ) { Flood(copies: $0.integer("copies")) },
     FaultDescription(
@@ -317,67 +284,7 @@ extension FaultCatalogue {
         .integer(
           "times", 20, in: 0...10_000, "how many times it sends its requests for vectors whenever it sends a vector")
       ],
-      colludes: false,
       summary: "keeps requesting the other nodes' vectors"
     ) { Greedy(times: $0.integer("times"), node: $0.node, configuration: $0.configuration) },
-    FaultDescription(
-      "partition",
-      [
-        step("the step of the first vector that is lost"),
-        milliseconds("ms", 1000, "how long it is cut off, in milliseconds"),
-        .integer(
-          "group", 1, in: 1...1000, "nodes with this fault and the same number can still reach each other"),
-      ], isTimed: true, colludes: false,
-      summary: "is cut off from nodes outside its group for a while"
-    ) { setting in
-      let own = setting.integer("group")
-      let members = setting.faultPlan.nodes(inGroup: own).union([setting.node])
-      let quorums = setting.configuration.quorums
-      let peers = quorums.serverIDs + (setting.node.role == .server ? quorums.workerIDs : [])
-      return NetworkPartition(
-        step: setting.integer("step"), milliseconds: setting.integer("ms"), group: members,
-        outside: peers.filter { !members.contains($0) })
-    },
   ]
-
-  static let stops: [FaultDescription] = [
-    FaultDescription(
-      "crash", [step("the step of the first vector that is not sent")], isTimed: true, colludes: false,
-      summary: "ends without notice at a given step"
-    ) { Crash(step: $0.integer("step")) },
-    FaultDescription(
-      "hang",
-      [
-        step("the step of the first vector that is sent late"),
-        step("it continues when another node reaches this step", as: "end"),
-      ], isTimed: true, colludes: false,
-      summary: "pauses at a given step, and continues later",
-      details: "It then handles all messages that have arrived in the meantime."
-    ) { setting in
-      Hang(
-        step: setting.integer("step"), end: setting.integer("end"),
-        modelSources: setting.node.role == .worker ? setting.configuration.quorums.serverIDs : [])
-    },
-    FaultDescription(
-      "restart",
-      [
-        step("the step of the first vector that is not sent"),
-        milliseconds("after_ms", 500, "the time until it restarts, in milliseconds"),
-      ], isTimed: true, colludes: false,
-      summary: "crashes at a given step, and returns without its state"
-    ) { Restart(step: $0.integer("step"), milliseconds: $0.integer("after_ms")) },
-  ]
-}
-
-extension FaultSetting {
-  fileprivate var links: SeededGenerator { generator(for: RandomPurpose.links) }
-}
-
-extension FaultPlan {
-  fileprivate func nodes(inGroup group: Int) -> Set<NodeID> {
-    Set(
-      faults.filter { _, fault in
-        fault.parts.contains { $0.name == "partition" && Int($0.parameters["group"] ?? 1) == group }
-      }.keys)
-  }
 }

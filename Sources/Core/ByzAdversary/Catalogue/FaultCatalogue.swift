@@ -16,8 +16,6 @@ package struct FaultDescription: Sendable {
   package let formula: String?
   /// The paper that first described or used the fault.
   package let source: String?
-  /// Whether nodes with this fault collude. Nodes that only fail, such as slow ones, do not.
-  package let colludes: Bool
   /// Whether workers with this fault compute their vectors from honest momentums.
   package let usesHonestMomentums: Bool
   /// Whether the fault searches against the run's aggregation rule, unless its parameter `search` is 0.
@@ -26,7 +24,8 @@ package struct FaultDescription: Sendable {
   let traits: Set<Trait>
   /// Returns why valid parameters cannot be combined on a node of this role; nil if they can.
   fileprivate let conflict: Conflict
-  fileprivate let make: @Sendable (FaultSetting) -> any Fault
+  /// Builds an attack; nil for a failure.
+  fileprivate private(set) var make: (@Sendable (FaultSetting) -> any Fault)?
 
   /// What a fault must know of a run.
   enum Need {
@@ -50,13 +49,14 @@ package struct FaultDescription: Sendable {
 
   typealias Conflict = @Sendable (_ role: Role, _ values: [String: Double]) -> String?
 
-  /// - Parameter isTimed: whether the fault's own parameters say when it happens. All other faults have `from` and
-  ///   `until`.
+  /// Describes an attack.
+  ///
+  /// - Parameter isTimed: whether its own parameters say when it happens. All other attacks have `from` and `until`.
   init(
     _ name: String, of roles: [Role] = Role.allCases, _ parameters: [Parameter] = [], isTimed: Bool = false,
-    colludes: Bool = true, usesHonestMomentums: Bool = false, traits: Set<Trait> = [], summary: String,
-    details: String? = nil, formula: String? = nil, source: String? = nil,
-    conflict: @escaping Conflict = { _, _ in nil }, make: @escaping @Sendable (FaultSetting) -> any Fault
+    usesHonestMomentums: Bool = false, traits: Set<Trait> = [], summary: String, details: String? = nil,
+    formula: String? = nil, source: String? = nil, conflict: @escaping Conflict = { _, _ in nil },
+    make: @escaping @Sendable (FaultSetting) -> any Fault
   ) {
     self.name = name
     self.roles = roles
@@ -65,11 +65,25 @@ package struct FaultDescription: Sendable {
     self.details = details
     self.formula = formula
     self.source = source
-    self.colludes = colludes
     self.usesHonestMomentums = usesHonestMomentums
     self.traits = traits
     self.conflict = conflict
     if isTimed { self.make = make } else { self.make = { Scheduled(fault: make($0), steps: $0.steps) } }
+  }
+
+  /// Describes a failure.
+  init(_ kind: InjectedFailure.Kind, _ parameters: [Parameter], summary: String, details: String? = nil) {
+    name = kind.rawValue
+    roles = Role.allCases
+    self.parameters =
+      [.integer("step", 0, in: 0...1e9, "it begins when the node has completed this many steps")] + parameters
+    self.summary = summary
+    self.details = details
+    formula = nil
+    source = nil
+    usesHonestMomentums = false
+    traits = []
+    conflict = { _, _ in nil }
   }
 
   /// The `values` that are parameters of this fault, and not of a user's function.
@@ -79,12 +93,9 @@ package struct FaultDescription: Sendable {
 
   /// Returns an error message if the parameters leave no step in which the fault happens.
   fileprivate func emptySchedule(_ values: [String: Double]) -> String? {
-    for (first, last) in [("from", "until"), ("step", "end")] {
-      guard parameters.contains(where: { $0.name == last }), let end = values[last] else { continue }
-      let begin = values[first] ?? 0
-      if end <= begin { return "'\(last)' of '\(name)' must be above '\(first)', which is \(Int(begin))" }
-    }
-    return nil
+    let begin = values["from"] ?? 0
+    guard let end = values["until"], end <= begin else { return nil }
+    return "'until' of '\(name)' must be above 'from', which is \(Int(begin))"
   }
 
   private static let schedule: [Parameter] = [
@@ -136,7 +147,7 @@ struct FaultSetting: Sendable {
 
 /// Lists all faults, validates their specifications, and builds faulty machines.
 package enum FaultCatalogue {
-  /// Faults of colluding nodes first, then those of nodes that only fail.
+  /// The attacks, and then the failures.
   package static let all: [FaultDescription] = groups.flatMap(\.faults)
 
   /// The fault called `name`.
@@ -152,7 +163,7 @@ package enum FaultCatalogue {
       guard let description = named(part.name) else {
         let isJoined = part.name.isEmpty || part.name.contains("+") || part.name.contains(",")
         return isJoined
-          ? "there is no fault '\(part.name)' (join several faults with ' + ', including the spaces); \(possible)"
+          ? "there is no fault '\(part.name)' (\(FaultSpecification.adviceOnJoining)); \(possible)"
           : Vocabulary.fault.problem(withUnknown: part.name, among: all.map(\.name), otherwise: possible)
       }
       guard description.roles.contains(node.role) else {
@@ -177,23 +188,34 @@ package enum FaultCatalogue {
     return "'\(part.name)' needs a hidden layer with biases, and the model has none"
   }
 
-  /// `machine` with the fault `specification`.
+  /// A sentence that says why a part of `fault` would not begin in a run of `steps` steps; nil if all would.
+  package static func violation(of fault: FaultSpecification, inRunOf steps: Int) -> String? {
+    for part in fault.parts {
+      let own = named(part.name)?.ownParameters(in: part.parameters) ?? [:]
+      for name in ["step", "from"] where own[name, default: 0] > Double(steps) {
+        return "'\(name)' of '\(part.name)' is \(Int(own[name, default: 0])), but the run has only \(steps) steps"
+      }
+    }
+    return nil
+  }
+
+  /// `machine` with the attacks of `specification`.
   ///
   /// - Parameters:
   ///   - machine: a machine that has not handled any event.
   ///   - specification: a fault without a `violation(of:on:)`.
   ///   - configuration: that of `machine`.
   ///   - seed: the run's seed, from which the fault's randomness follows.
-  ///   - faultPlan: the faults of the run.
+  ///   - faultPlan: the attacks of the run.
   package static func machine(
     _ machine: some Machine, playing specification: FaultSpecification, in configuration: ProtocolConfiguration,
     seed: UInt64, faultPlan: FaultPlan = FaultPlan()
   ) -> any Machine {
-    var faults = specification.parts.map { part -> any Fault in
+    var faults = specification.parts.compactMap { part -> (any Fault)? in
       guard let description = named(part.name) else {
         preconditionFailure("the fault '\(part)' was not checked against the catalogue")
       }
-      return description.make(
+      return description.make?(
         FaultSetting(
           node: machine.id, configuration: configuration, seed: seed, faultPlan: faultPlan, specification: part,
           values: description.parameters.completed(part.parameters)))

@@ -68,14 +68,20 @@ extension FaultCatalogue {
         lower `quorum.workers`.
         """, faults: silences),
     FaultGroup(
-      title: "Network failures",
+      title: "Attacks on links",
       introduction: """
-        These nodes compute honestly, and do not collude. If you combine such a fault with an attack, name it last: \
-        a forged vector bypasses the faults before the one that forges it.
-        """, faults: links),
+        These attackers waste the time of others. If you combine such an attack with one that forges vectors, name it \
+        last: a forged vector bypasses the attacks before the one that forges it.
+        """, faults: disruptions),
     FaultGroup(
-      title: "Crashes and pauses",
-      introduction: "These nodes are honest, too, but stop at a step that you choose, as in `crash:step=100`.",
-      faults: stops),
+      title: "Failures of links",
+      introduction: """
+        These nodes are honest, and have a bad network. They lose and delay messages themselves, so you need no \
+        privileges, and their TCP connections stay open.
+        """, faults: linkFailures),
+    FaultGroup(
+      title: "Failures of processes",
+      introduction: "These nodes are honest, too. In a real run, the operating system ends or freezes their processes.",
+      faults: processFailures),
   ]
 }

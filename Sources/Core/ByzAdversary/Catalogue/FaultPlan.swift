@@ -2,9 +2,7 @@ import ByzAggregation
 import ByzNumerics
 import ByzProtocol
 
-/// The faults of a run, and how accomplices learn what honest nodes send.
-///
-/// Accomplices are the faulty nodes that collude. Nodes that only fail, such as slow ones, are not among them.
+/// The attacks of a run, and how the attackers, which are all accomplices, learn what honest nodes send.
 package struct FaultPlan: Sendable {
   /// How accomplices learn honest workers' momentums before they send their own.
   package enum Channel: Sendable {
@@ -16,7 +14,7 @@ package struct FaultPlan: Sendable {
     case omniscience
   }
 
-  /// The faulty nodes and their faults.
+  /// The attackers and their attacks.
   package let faults: [NodeID: FaultSpecification]
   /// How accomplices learn honest momentums.
   package let channel: Channel
@@ -26,18 +24,13 @@ package struct FaultPlan: Sendable {
   package var slowLinks: [Schedule.SlowLinks] = []
   let forgeries = ForgeryCache()
 
-  /// The plan of a run. By default all nodes are honest.
+  /// The plan of a run, which leaves out the failures among `faults`. By default all nodes are honest.
   package init(
     _ faults: [NodeID: FaultSpecification] = [:], channel: Channel = .none, calling call: CustomFunction.Call? = nil
   ) {
     self.call = call
-    self.faults = faults
+    self.faults = faults.compactMapValues(\.attack)
     self.channel = channel
-  }
-
-  /// Whether `node` colludes with other faulty nodes.
-  package func isAccomplice(_ node: NodeID) -> Bool {
-    descriptions(of: node).contains { $0.colludes }
   }
 
   /// Whether `node` is a worker whose fault uses honest momentums.
@@ -48,7 +41,7 @@ package struct FaultPlan: Sendable {
   /// The servers that forward honest momentums to accomplices, in order; none if no fault uses them.
   package var leakingServers: [NodeID] {
     guard faults.keys.contains(where: usesHonestMomentums) else { return [] }
-    return faults.keys.filter { $0.role == .server && isAccomplice($0) }.sorted()
+    return faults.keys.filter { $0.role == .server }.sorted()
   }
 
   private func descriptions(of node: NodeID) -> [FaultDescription] {
@@ -67,7 +60,7 @@ extension FaultPlan {
     guard honest > 0 else { return nil }
     switch channel {
     case .none: return nil
-    case .bus: return min(max(quorum - quorums.workerIDs.count(where: isAccomplice), 1), honest)
+    case .bus: return min(max(quorum - faults.keys.count { $0.role == .worker }, 1), honest)
     case .omniscience: return min(quorum, honest)
     }
   }

@@ -3,15 +3,15 @@ extension FaultSpecification {
   /// the steps in which they are late.
   package var needsArrival: Bool {
     typealias Catalogue = FaultCatalogue
-    let messageFaults = Catalogue.equivocations + Catalogue.silences + Catalogue.links + Catalogue.stops
-    return !has(.sendsInvalidVectors) && !messageFaults.contains { contains($0.name) }
+    let messageFaults = Catalogue.equivocations + Catalogue.silences + Catalogue.disruptions
+    return failures.isEmpty && !has(.sendsInvalidVectors) && !messageFaults.contains { contains($0.name) }
   }
 
   /// Whether other nodes may have accepted wrong vectors from a node with this fault until `step`. Other faults only
   /// lose or delay vectors, or lie about something else.
   package func forgesVectors(by step: Int) -> Bool {
-    let deliveryFaults = (FaultCatalogue.silences + FaultCatalogue.links + FaultCatalogue.stops).map(\.name)
-    let begun = parts.filter { $0.parameters["from", default: 0] <= Double(step) }
+    let deliveryFaults = (FaultCatalogue.silences + FaultCatalogue.disruptions).map(\.name)
+    let begun = (attack?.parts ?? []).filter { $0.parameters["from", default: 0] <= Double(step) }
     return begun.contains { part in
       // A vector with damaged bytes may stay valid.
       if part.name == "corrupt" { return true }

@@ -1,9 +1,11 @@
 import ByzText
 
 /// The fault of a node as a topology or `--fault` gives it: `reversed:scale=10`, or several joined by plus signs,
-/// `reversed:until=100 + sign-flip:from=100`. The first one rewrites a message first.
+/// `reversed:until=100 + sign-flip:from=100`. Attacks rewrite a message in this order, and then failures can delay it.
 package struct FaultSpecification: Hashable, Sendable {
   package let parts: [Specification]
+
+  package static let adviceOnJoining = "join several faults with ' + ', including the spaces"
 
   /// One or more faults of the same node.
   package init(_ parts: [Specification]) {
@@ -15,6 +17,15 @@ package struct FaultSpecification: Hashable, Sendable {
   package init(name: String, parameters: [String: Double] = [:]) {
     self.init([Specification(name: name, parameters: parameters)])
   }
+
+  /// The faults that make the node Byzantine; nil if it is honest.
+  package var attack: FaultSpecification? {
+    let attacks = parts.filter { InjectedFailure($0) == nil }
+    return attacks.isEmpty ? nil : FaultSpecification(attacks)
+  }
+
+  /// The other faults.
+  package var failures: [InjectedFailure] { parts.compactMap { InjectedFailure($0) } }
 
   /// Whether one of the faults has this name.
   package func contains(_ name: String) -> Bool { parts.contains { $0.name == name } }

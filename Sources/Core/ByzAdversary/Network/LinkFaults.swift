@@ -1,4 +1,3 @@
-import ByzNumerics
 import ByzProtocol
 
 /// Withholds the node's vectors and their hashes, but still requests models, so that the node keeps up with the run.
@@ -16,26 +15,6 @@ struct Silent: Fault {
       ? configuration.modelSenders(to: node.index, at: step + 1).filter(receivers.contains) : receivers
     return senders.isEmpty ? [] : [.send(configuration.requestForModel(after: step), to: senders)]
   }
-}
-
-/// Drops, duplicates or delays messages, independently for each receiver.
-struct UnreliableLinks: Fault {
-  var generator: SeededGenerator
-  /// One delay in milliseconds for each copy of a message; nil sends the copy immediately.
-  let delays: @Sendable (inout SeededGenerator) -> [Int?]
-  private(set) var held = HeldMessages()
-
-  mutating func rewrite(_ action: Action) -> [Action] {
-    guard let (_, receivers) = action.transmission else { return [action] }
-    return receivers.flatMap { receiver in
-      let sending = action.addressed(to: [receiver])
-      return delays(&generator).map { delay in
-        delay.map { held.hold(sending, afterMilliseconds: $0) } ?? sending
-      }
-    }
-  }
-
-  mutating func intercept(_ event: Event) -> Interception { held.intercept(event) }
 }
 
 /// Sends every message at the end of the time that receivers wait for it: the grace period, or Delta in a synchronous

@@ -84,6 +84,8 @@ package struct Schedule: Hashable, Sendable {
     package let direction: Direction
     /// Whether messages are lost and both sides see the link reconnect. Otherwise messages arrive after the cut.
     package let isLossy: Bool
+    /// Other nodes that `nodes` still reach.
+    package var spared: Set<NodeID> = []
 
     /// The direction in which messages are blocked.
     package enum Direction: String, CaseIterable, Sendable {

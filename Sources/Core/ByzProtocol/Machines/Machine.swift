@@ -176,10 +176,8 @@ package enum Action: Sendable {
   case diverge(step: Int)
   /// Exit: all peers are done, or have had enough time.
   case finish
-  // Only faulty nodes take the actions below.
+  // Only attackers take the actions below.
 
-  /// Exit without notice.
-  case crash
   /// Tell all accomplices that the given node sent the message.
   case leak(Message, of: NodeID)
   /// Send the message with damaged header bytes.

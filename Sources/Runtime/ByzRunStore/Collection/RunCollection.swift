@@ -97,7 +97,7 @@ package final class RunCollection {
     }
     let isWhole = copyFiles(of: node, in: nodes, from: source)
     let summary = checkSummary(of: node)
-    if let summary, topology.faults[node] == nil { startedAt.append(summary.startedAt) }
+    if let summary, topology.isHonest(node) { startedAt.append(summary.startedAt) }
     // After other outcomes, the node may have been started again.
     let hasEnded = [.completed, .left, .diverged].contains(summary?.outcome)
     if !isWhole || !hasEnded { gaps.incompleteNodes.append("\(node)") }

@@ -1,4 +1,3 @@
-import ByzAdversary
 import ByzProtocol
 import ByzTopology
 import ByzTransport
@@ -145,7 +144,16 @@ extension Diagnosis {
 
   private func ownPeriods(of node: NodeID) -> [Period] {
     let own = accounts[node]?.periods ?? [Period(of: node, .unknown, from: times.lowerBound)]
-    return own.map { aligned($0, of: node) }
+    let cuts = linkFailures(of: node).filter { $0.state == .cutOff }
+    let periods = own.map { aligned($0, of: node) }
+    if cuts.isEmpty { return periods }
+    let rest = periods.flatMap { [.training, .waiting].contains($0.state) ? $0.subtracting(cuts) : [$0] }
+    return (rest + cuts).sorted { ($0.start, $0.limit) < ($1.start, $1.limit) }
+  }
+
+  private func linkFailures(of node: NodeID) -> [Period] {
+    let end = times.upperBound + clock.offsets[node, default: 0]
+    return accounts[node]?.linkFailures(until: end).map { aligned($0, of: node) } ?? []
   }
 
   /// Events leave out what is usual, so the heartbeat knows more of a node that trains.
@@ -213,7 +221,7 @@ extension Diagnosis {
   /// A worker that lacks the models of some servers has nothing to say to the others. That excuses it only if
   /// the servers wait, too.
   private func isWaitingForOthers(during silence: Period, _ serverWaits: [Period]) -> Bool {
-    guard silence.node.role == .worker, topology.faults[silence.node] == nil,
+    guard silence.node.role == .worker, topology.isHonest(silence.node),
       includeHonestNode(serverWaits.filter(silence.overlaps))
     else { return false }
     let own = periods[silence.node, default: []] + [status(of: silence.node)?.period].compactMap(\.self)
@@ -247,7 +255,6 @@ extension Diagnosis {
     for index in rest.indices {
       rest[index].end = min(rest[index].end, silence.end)
       rest[index].isIncident = true
-      rest[index].isInjected = topology.faults[silence.node]?.silencesNode == true
     }
     periods[silence.node] = (own.flatMap { $0.subtracting(rest) } + rest).sorted {
       ($0.start, $0.limit) < ($1.start, $1.limit)
@@ -324,16 +331,15 @@ extension Diagnosis {
       return incident
     }
     incidents += accounts.flatMap { node, account in account.writeFailures.map { aligned($0, of: node) } }
+    incidents += accounts.keys.flatMap(linkFailures).filter { $0.state == .degraded }
     // A worker may begin a step a moment before the median server has recorded the previous one.
     let lag = min(0.1, (clock.stepSeconds ?? 0) / 2)
     for index in incidents.indices {
-      incidents[index].firstStep = step(at: incidents[index].start + lag)
-      incidents[index].lastStep = step(at: incidents[index].end + lag)
+      // An injected failure has its own step, which the median server may not have reached yet.
+      let earliest = incidents[index].firstStep
+      incidents[index].firstStep = max(earliest, step(at: incidents[index].start + lag))
+      incidents[index].lastStep = max(earliest, step(at: incidents[index].end + lag))
     }
     return incidents.sorted { ($0.start, $0.node) < ($1.start, $1.node) }
   }
-}
-
-extension FaultSpecification {
-  fileprivate var silencesNode: Bool { ["partition", "hang", "restart"].contains(where: contains) }
 }

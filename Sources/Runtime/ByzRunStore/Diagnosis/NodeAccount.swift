@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzProtocol
 import ByzSystem
 
@@ -18,10 +19,14 @@ package struct NodeAccount: Sendable {
   package var steps: [(step: Int, time: Double)] = []
   private(set) var lastEventTime = 0.0
   private var processStart = 0.0
-  /// Whether the user has announced the next end of its process.
-  private var isEndInjected = false
+  /// The injected failures that have begun, in the order of time.
+  package private(set) var failures: [(failure: InjectedFailure, time: Double)] = []
+  /// The injected failure that has ended its last process; nil once another one has begun.
+  package private(set) var injectedEnd: InjectedFailure?
+  private var injectedPauseEnd = -Double.infinity
 
   private static let maxPeriods = 200
+  private static let maxFailures = 1_000
   private static let maxSilencesOfPeer = 20
   /// A node may write one more heartbeat while the signal for a pause is on its way.
   private static let signalSeconds = 1.0
@@ -38,7 +43,7 @@ package struct NodeAccount: Sendable {
   var currentHeartbeat: Heartbeat? { heartbeat.flatMap { $0.time >= processStart ? $0 : nil } }
 
   /// Whether the user has ended the node on purpose.
-  package var isDownOnPurpose: Bool { periods.last.map { $0.state == .down && $0.isInjected } ?? false }
+  package var isDownOnPurpose: Bool { injectedEnd?.kind == .crash }
 
   private var state: NodeState? { periods.last?.state }
 
@@ -46,6 +51,9 @@ package struct NodeAccount: Sendable {
   package mutating func note(_ event: StatusEvent, in quorums: Quorums) {
     let time = event.time
     let peers = Set(event.peers ?? []).filter { $0 != node && quorums.contains($0) }.sorted()
+    defer { lastEventTime = max(lastEventTime, time) }
+    // The process may write a line while the signal is on its way, and its exit is no further incident.
+    if injectedEnd != nil, ![.started, .ended, .injected].contains(event.event), event.nodeExit != .stopped { return }
     switch event.event {
     case .started: noteStart(event)
     case .training: if state != .training { enter(.training, at: time) }
@@ -69,15 +77,36 @@ package struct NodeAccount: Sendable {
     case .writeSucceeded: writeFailures.closeLast(at: time)
     case .ended: noteEnd(event)
     case .exited: if let exit = event.nodeExit { note(exit, at: time) }
-    case .paused: update(.paused, at: time) { $0.isInjected = $0.isInjected || event.isInjected == true }
+    // A launcher may report a short injected pause after its end.
+    case .paused: if state != .paused, time > injectedPauseEnd + Self.signalSeconds { enter(.paused, at: time) }
     case .continued: endPause(at: time)
-    case .kill, .restart: isEndInjected = state?.hasEnded != true
+    case .injected: if let failure = event.failure { note(failure, at: time) }
     }
-    lastEventTime = max(lastEventTime, time)
+  }
+
+  private mutating func note(_ failure: InjectedFailure, at time: Double) {
+    failures = failures.suffix(Self.maxFailures - 1) + [(failure: failure, time: time)]
+    guard
+      let state = [InjectedFailure.Kind.crash: NodeState.down, .restart: .restarting, .pause: .paused][failure.kind]
+    else { return }
+    enter(state, at: time) { $0.attribute(to: failure) }
+    guard failure.endsProcess else { return }
+    injectedEnd = failure
+    endSilences(at: time)
+  }
+
+  /// The incidents of injected failures of its links. Those that last beyond `time` are open.
+  func linkFailures(until time: Double) -> [Period] {
+    failures.filter { $0.failure.degradesLinks || $0.failure.kind == .partition }.map { failure, start in
+      let end = failure.milliseconds.map { start + Double($0) / 1000 }.flatMap { $0 <= time ? $0 : nil }
+      var period = Period(of: node, failure.degradesLinks ? .degraded : .cutOff, from: start, to: end)
+      period.attribute(to: failure)
+      return period
+    }
   }
 
   private mutating func noteStart(_ event: StatusEvent) {
-    noteDisappearance(at: max(lastEventTime, event.previousHeartbeat?.time ?? 0))
+    if injectedEnd.take() == nil { noteDisappearance(at: max(lastEventTime, event.previousHeartbeat?.time ?? 0)) }
     if let previous = event.previousHeartbeat, previous.step > furthestHeartbeat?.step ?? 0 {
       furthestHeartbeat = previous
     }
@@ -93,6 +122,7 @@ package struct NodeAccount: Sendable {
   }
 
   private mutating func noteEnd(_ event: StatusEvent) {
+    injectedEnd = nil
     switch event.outcome {
     case .completed, .left: enter(.finished, at: event.time)
     case .interrupted, .stopped: enter(.stopped, at: event.time)
@@ -101,7 +131,6 @@ package struct NodeAccount: Sendable {
   }
 
   private mutating func note(_ exit: NodeExit, at time: Double) {
-    let isInjected = exchange(&isEndInjected, with: false)
     switch exit {
     case .ended(.exited(ExitStatus.completed)):
       if state != .finished { enter(.finished, at: time) }
@@ -111,27 +140,25 @@ package struct NodeAccount: Sendable {
       update(.down, at: time) {
         $0.state = exit.isReturning ? .restarting : .down
         $0.exit = reason.description
-        $0.isInjected = isInjected
       }
     case .stopped:
       if state?.hasEnded != true { enter(.stopped, at: time) }
     case .unseen:
-      isEndInjected = isInjected
       noteDisappearance(at: time)
     }
   }
 
   /// Notes that its process is gone, unless that is known.
   private mutating func noteDisappearance(at time: Double) {
-    let isInjected = exchange(&isEndInjected, with: false)
     guard let last = periods.last, !last.state.hasEnded, last.exit == nil else { return }
-    enter(.down, at: time) { $0.isInjected = isInjected }
+    enter(.down, at: time)
   }
 
   private mutating func endPause(at time: Double) {
     guard state == .paused else { return }
+    if periods.last?.isInjected == true { injectedPauseEnd = time }
     // The node may not have noticed a short pause, and then does not repeat its state.
-    let before = periods.dropLast().last
+    let before = periods.dropLast().last.flatMap { $0.isInjected ? nil : $0 }
     enter(before?.state ?? .training, at: time) {
       $0.isIncident = before?.isIncident ?? false
       $0.error = before?.error
@@ -162,8 +189,7 @@ package struct NodeAccount: Sendable {
     }
     guard state?.hasEnded != true else { return }
     if sight.gone.contains(node) {
-      let isInjected = isEndInjected
-      enter(.down, at: lastTime) { $0.isInjected = isInjected }
+      enter(.down, at: lastTime)
     } else if sight.outOfSight.contains(node) || sight.isRunOver {
       enter(.unknown, at: lastTime) { $0.isIncident = !sight.isRunOver }
     }

@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzProtocol
 import ByzTransport
 
@@ -15,6 +16,10 @@ package enum NodeState: String, Codable, Sendable {
   case paused
   /// Its peers say that they hear nothing from it, and its own records do not explain that.
   case unreachable
+  /// An injected partition separates it from its peers.
+  case cutOff = "cut_off"
+  /// An injected failure delays, loses or repeats its messages. It is in one of the other states at the same time.
+  case degraded
   /// Its process or its program has failed, and is being started again.
   case restarting
   /// Its process has failed, and is not being started again.
@@ -46,7 +51,9 @@ package struct Period: Codable, Equatable, Sendable {
   package var isOpen = false
   package var isIncident = false
   /// Whether the user has caused it on purpose.
-  package var isInjected = false
+  package private(set) var isInjected = false
+  /// The injected failure, such as `restart:step=10`.
+  package private(set) var fault: String?
   /// How its process has ended, such as `exited with status 1`.
   package var exit: String?
   /// An error in the node's own words.
@@ -67,6 +74,14 @@ package struct Period: Codable, Equatable, Sendable {
     self.start = start
     self.end = end ?? start
     isOpen = end == nil
+  }
+
+  /// Makes this the incident of `failure`.
+  mutating func attribute(to failure: InjectedFailure) {
+    isIncident = true
+    isInjected = true
+    fault = failure.description
+    firstStep = failure.step
   }
 
   package var seconds: Double { end - start }
@@ -109,6 +124,6 @@ package struct Period: Codable, Equatable, Sendable {
 extension [Period] {
   /// By node, the incidents that have kept it from taking part. No setting of the run would have helped with these.
   package var absences: [NodeID: [Period]] {
-    Dictionary(grouping: filter { ![.waiting, .unableToWrite].contains($0.state) }, by: \.node)
+    Dictionary(grouping: filter { ![.waiting, .degraded, .unableToWrite].contains($0.state) }, by: \.node)
   }
 }

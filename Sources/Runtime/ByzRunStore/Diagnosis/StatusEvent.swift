@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzMetrics
 import ByzProtocol
 import ByzSystem
@@ -36,8 +37,11 @@ package struct StatusEvent: Codable, Equatable, Sendable {
     case exited
     /// A signal has paused its process, or has continued it.
     case paused, continued
-    /// The user kills its process, and wants it to stay down, or to be started again.
-    case kill, restart
+
+    // From the node, or from `byzsgd inject`:
+
+    /// An injected `failure` begins.
+    case injected
   }
 
   /// In seconds since 1970.
@@ -52,8 +56,7 @@ package struct StatusEvent: Codable, Equatable, Sendable {
   package var isLate: Bool?
   /// Of `silence`: the state of the link when the node noticed it.
   package var link: LinkState?
-  /// Of `paused`: true if `byzsgd inject` has done it.
-  package var isInjected: Bool?
+  package var failure: InjectedFailure?
   /// Of `started`: the last heartbeat of the previous process.
   package var previousHeartbeat: Heartbeat?
 
@@ -61,7 +64,7 @@ package struct StatusEvent: Codable, Equatable, Sendable {
 
   package init(
     _ event: Kind, at time: Double = Date().timeIntervalSince1970, peers: [NodeID]? = nil, error: String? = nil,
-    outcome: Outcome? = nil, exit: NodeExit? = nil, isLate: Bool? = nil, isInjected: Bool? = nil,
+    outcome: Outcome? = nil, exit: NodeExit? = nil, isLate: Bool? = nil, failure: InjectedFailure? = nil,
     previousHeartbeat: Heartbeat? = nil
   ) {
     self.time = time
@@ -71,7 +74,7 @@ package struct StatusEvent: Codable, Equatable, Sendable {
     self.outcome = outcome
     self.exit = exit?.text?.trimmingCharacters(in: .newlines)
     self.isLate = isLate
-    self.isInjected = isInjected
+    self.failure = failure
     self.previousHeartbeat = previousHeartbeat
   }
 
@@ -80,7 +83,8 @@ package struct StatusEvent: Codable, Equatable, Sendable {
     // Millions of short lines would keep the decoder busy.
     guard line.count > #"{"event":"","time":0}"#.utf8.count else { return nil }
     guard let parsed = try? JSON.value(StatusEvent.self, in: Data(line)), Bounds.isTime(parsed.time),
-      parsed.previousHeartbeat?.isPossible != false
+      parsed.previousHeartbeat?.isPossible != false, parsed.failure?.isValid != false,
+      (parsed.failure != nil) == (parsed.event == .injected)
     else { return nil }
     self = parsed
     error = error?.sanitized(atMost: Self.maxErrorLength)
@@ -104,6 +108,13 @@ extension RunDirectory {
     file.reserve(bytes: Self.reservedEventBytes)
     return (try? file.append(line)) != nil
   }
+
+  /// The file in which `byzsgd inject` leaves an `InjectedFailure` for `node`. The node reads it only at
+  /// `injectionSignal`, which only its own account can send.
+  package func injection(of node: NodeID) -> String { path(of: .injection, node) }
+
+  /// A process ignores this signal until it watches for it.
+  package static let injectionSignal = SIGURG
 
   /// A reader of the events of `node`. Of a large file, it skips the oldest.
   package func eventReader(of node: NodeID) -> TailReader {

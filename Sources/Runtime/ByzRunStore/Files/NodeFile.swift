@@ -92,13 +92,15 @@ package struct NodeFile: Sendable {
   }
   /// The node's last `Heartbeat`.
   package static let heartbeat = NodeFile(name: "heartbeat.json", audience: .owner) { _ in Heartbeat.maxBytes }
+  /// A failure that `byzsgd inject` has asked for, until the node has read it.
+  package static let injection = NodeFile(name: "injection.json") { _ in 1 << 12 }
   /// The last `LinkView` of a site's node.
   package static let links = NodeFile(name: "links.json") { _ in trimmedSize }
 
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
     metrics, recent, log, events, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
-    terms, evidence, signatures, privateSummary, summary, lock, links, heartbeat, exitStatus,
+    terms, evidence, signatures, privateSummary, summary, lock, injection, links, heartbeat, exitStatus,
   ]
 }
 

@@ -82,7 +82,7 @@ extension RunSummary {
   /// The findings that deserve a warning. It is no news that a faulty or lost node stands out, and the table of the
   /// nodes shows it. A site is warned only of its own nodes.
   package var unexpectedFindings: [Finding] {
-    let healthy = Set((servers + workers).filter(\.honest).map(\.id)).subtracting(lost)
+    let healthy = Set((servers + workers).filter { $0.fault == nil }.map(\.id)).subtracting(lost)
     return findings.filter { finding in
       guard let node = finding.node?.description else { return true }
       if case .lateAttacker = finding { return !lost.contains(node) }

@@ -43,7 +43,7 @@ extension RunHistory {
   private func identicalUpdates(at servers: [NodeSummary]) -> Finding? {
     let named = servers.map { Set($0.identical ?? []) }
     let workers = topology.quorums.workerIDs.filter { worker in
-      topology.faults[worker] == nil && 2 * named.count { $0.contains("\(worker)") } > servers.count
+      topology.isHonest(worker) && 2 * named.count { $0.contains("\(worker)") } > servers.count
     }
     return workers.count > 1 ? .identicalUpdates(workers: workers) : nil
   }
@@ -81,7 +81,7 @@ extension RunHistory {
   /// `values`, each from another worker; none if Byzantine workers could have supplied half of them. In a private run,
   /// for example, only they report a loss. A site trusts its own workers.
   func withHonestMajority<Value>(_ values: [Value]) -> [Value] {
-    let injected = topology.faults.keys.count { $0.role == .worker }
+    let injected = topology.attackers.count { $0.role == .worker }
     return site != nil || values.count > 2 * (topology.quorums.workers.byzantine - injected) ? values : []
   }
 

@@ -43,7 +43,7 @@ package struct RoundResults: Sendable {
   package init(of topology: Topology, in directory: RunDirectory) {
     steps = topology.training.steps
     let nodes = topology.isFlowerApp ? directory.ownNodes(in: topology) : []
-    readers = nodes.filter { $0.role == .worker && topology.faults[$0] == nil }.map {
+    readers = nodes.filter { $0.role == .worker && topology.isHonest($0) }.map {
       TailReader(
         path: directory.validation(of: $0), beneath: directory.root, atMost: NodeFile.validation.limit(in: topology))
     }

@@ -80,13 +80,13 @@ package struct RunHistory: Sendable {
     return run
   }
 
-  /// Servers without a fault: reports of faulty ones mean nothing.
+  /// Servers without an attack: the reports of attackers mean nothing.
   package var honestServers: [(id: NodeID, history: NodeHistory)] { honest(topology.quorums.serverIDs) }
 
   package var honestWorkers: [(id: NodeID, history: NodeHistory)] { honest(topology.quorums.workerIDs) }
 
   private func honest(_ ids: [NodeID]) -> [(id: NodeID, history: NodeHistory)] {
-    ids.filter { topology.faults[$0] == nil }.compactMap { id in nodes[id].map { (id: id, history: $0) } }
+    ids.filter(topology.isHonest).compactMap { id in nodes[id].map { (id: id, history: $0) } }
   }
 
   package var sent: [String: TrafficCounters.Sent] {

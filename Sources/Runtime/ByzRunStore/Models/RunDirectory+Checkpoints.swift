@@ -86,6 +86,11 @@ extension RunDirectory {
   /// The directory in which `node` records its generations if vectors are not signed.
   package func generations(of node: NodeID) -> String { path(of: .generations, node) }
 
+  /// Deletes all checkpoints of `node`, which must not run.
+  package func removeCheckpoints(of node: NodeID, in topology: Topology) {
+    removeFiles(of: .checkpoint, node, in: topology, keeping: [])
+  }
+
   /// Moves the checkpoints and best models of `node` into a new directory, so that a new run does not use them.
   ///
   /// - Returns: the directory; nil if there are no checkpoints.

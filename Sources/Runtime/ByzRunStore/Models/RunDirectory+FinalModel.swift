@@ -40,7 +40,7 @@ extension RunDirectory {
     let isSaved = site == nil ? holders.count { $0.role == .server } >= needed : !holders.isEmpty
     guard isSaved else { return .missing }
     if isSimulated, topology.agreesOnInputs {
-      let hasResult = nodeOutcomes.contains { topology.faults[$0.key] == nil && $0.value.state == .completed }
+      let hasResult = nodeOutcomes.contains { topology.isHonest($0.key) && $0.value.state == .completed }
       return hasResult ? .complete : .uncertified
     }
     guard topology.givesCertificate else { return .complete }

@@ -174,7 +174,7 @@ package struct AgreementSummary: Codable, Equatable, Sendable {
     let minLateVotes = max(Double(min(Self.minRecurrences, max(2, steps / 4))), Self.maxFailures * Double(steps))
     let oftenLate = counts.lateVotes.filter { name, votes in
       // If the server was away, its longest delay measures that absence, and not its link.
-      guard let server = NodeID(name), topology.faults[server] == nil, incidents.absences[server] == nil else {
+      guard let server = NodeID(name), topology.isHonest(server), incidents.absences[server] == nil else {
         return false
       }
       return Double(votes.arrived ?? 0) >= minLateVotes

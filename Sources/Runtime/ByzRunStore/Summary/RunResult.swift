@@ -60,7 +60,7 @@ package struct NodeOutcome: Hashable, Sendable {
     case .completed, .uncertified, .left: false
     case .diverged: outcome != .diverged
     case .interrupted where outcome == .uncertified && hasMadeAllSteps: false
-    // Runs do not wait for faulty nodes.
+    // Runs do not wait for attackers.
     case .interrupted, .stopped, .running: [.completed, .uncertified].contains(outcome) && isHonest
     case .lost: true
     }
@@ -96,7 +96,7 @@ package struct RunResult: Equatable {
   ) {
     let ids = topology.quorums.nodeIDs
     let nodeOutcomes = Dictionary(uniqueKeysWithValues: ids.map { ($0, nodeOutcomes[$0] ?? NodeOutcome(.lost(nil))) })
-    func isHonest(_ id: NodeID) -> Bool { topology.faults[id] == nil }
+    let isHonest = topology.isHonest
     /// The roles in which `isCounted` is true for more nodes than may be Byzantine.
     func weakQuorums(_ isCounted: (NodeID, NodeOutcome) -> Bool) -> [WeakQuorum] {
       topology.weakQuorums(in: ids.filter { id in nodeOutcomes[id].map { isCounted(id, $0) } ?? false })
@@ -156,7 +156,7 @@ package struct RunResult: Equatable {
   /// Whether the nodes that still run can change nothing about this result.
   package func isFinal(in topology: Topology) -> Bool {
     [.diverged, .failed].contains(outcome)
-      || !nodeOutcomes.contains { topology.faults[$0.key] == nil && $0.value.state == .running }
+      || !nodeOutcomes.contains { topology.isHonest($0.key) && $0.value.state == .running }
   }
 
   private static func sentences(about finalModel: FinalModel, isUnmoved: Bool) -> [String] {

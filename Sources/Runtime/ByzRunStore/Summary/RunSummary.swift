@@ -1,7 +1,9 @@
+import ByzAdversary
 import ByzMetrics
 import ByzNumerics
 import ByzProtocol
 import ByzSystem
+import ByzText
 import ByzTopology
 import Foundation
 
@@ -259,7 +261,7 @@ struct SummaryBuilder {
   func build() -> RunSummary {
     let history = RunHistory(of: topology, in: directory).updated()
     let summaries = nodeSummaries(with: history)
-    let honest = summaries.filter { topology.faults[$0.key] == nil && !result.lost.contains($0.key) }
+    let honest = summaries.filter { topology.isHonest($0.key) && !result.lost.contains($0.key) }
     // In the nodes' order, since the rounding of sums depends on it.
     let servers = topology.quorums.serverIDs.compactMap { honest[$0] }
     let workers = topology.quorums.workerIDs.compactMap { honest[$0] }
@@ -297,7 +299,7 @@ struct SummaryBuilder {
     let modelSpread = directory.modelSpread(of: finished, in: topology)
     let agreement = AgreementSummary(of: history, servers: servers, workers: workers, modelSpread: modelSpread)
     let warnings: [[String]] = [
-      topology.warnings,
+      topology.warnings, warningsOnFaults(in: history),
       [recovery?.warning, agreement?.warning(after: steps, in: topology, incidents: incidents)].compactMap(
         \.self),
       directory.collectionWarnings(in: topology),
@@ -324,6 +326,25 @@ struct SummaryBuilder {
       memory: roles.compactMapValues(maxMemory),
       cpuSecondsPerStep: cpu, seed: topology.seed, topologyDigest: topology.digestText,
       version: Version.current)
+  }
+
+  /// The injected failures that never began, and the losses that have left the attackers too strong.
+  private func warningsOnFaults(in history: RunHistory) -> [String] {
+    var missed: [String: [NodeID]] = [:]
+    for (node, reader) in history.accountReaders {
+      var planned = topology.faults[node]?.failures ?? []
+      for (failure, _) in reader.account.failures {
+        if let index = planned.firstIndex(of: failure) { planned.remove(at: index) }
+      }
+      for failure in planned { missed[failure.description, default: []].append(node) }
+    }
+    let never = missed.sorted { $0.key < $1.key }.map { failure, nodes in
+      "the failure \(failure) never happened to \(shortList(nodes.sorted().map(\.description)))"
+    }
+    guard !topology.attackers.isEmpty, !topology.isBeyondBounds else { return never }
+    // A node that is lost after its last step has not weakened the run.
+    let lost = result.lost.filter { result.nodeOutcomes[$0].map { $0.isGone && !$0.hasMadeAllSteps } ?? false }
+    return never + topology.warningsOnBounds(withLost: lost)
   }
 
   /// For each node, the longest wait that f_ps + 1 servers confirm, so that at least one of them is honest.
@@ -366,7 +387,7 @@ struct SummaryBuilder {
     // A killed worker has no summary.
     let fallbacks = history.nodes[id]?.processes.fallbacks
     return RunSummary.Node(
-      id: "\(id)", honest: topology.faults[id] == nil, fault: topology.faults[id]?.description,
+      id: "\(id)", honest: topology.isHonest(id), fault: topology.faults[id]?.description,
       step: summary?.step ?? history.step(of: id), restarts: result.nodeOutcomes[id]?.restarts ?? 0,
       accuracy: summary?.accuracy, loss: summary?.loss, arrived: arrived, selected: selected,
       forged: summary?.forged, nonfinite: summary?.nonfinite ?? fallbacks?.nonfinite.ifPositive,

@@ -5,9 +5,9 @@ import ByzTopology
 /// Checks what agreed inputs promise (`Documentation/concepts/protocol.md`).
 struct AgreementChecker {
   private let configuration: ProtocolConfiguration
-  /// Whether the plan has restarts, outages or cuts. The promises then hold only once the memories are repaired.
+  /// Whether the plan has restarts, outages, pauses or cuts. The promises then hold only once the memories are repaired.
   private let hasFailures: Bool
-  private let planEnd: VirtualTime
+  var planEnd: VirtualTime
   /// Without those whose program has failed or left, which no plan foresees.
   var promptWorkers: Set<NodeID>
   /// The first model that an honest server has reported of each recent step.
@@ -27,7 +27,7 @@ struct AgreementChecker {
     guard topology.isTimely else { return nil }
     self.configuration = configuration
     self.planEnd = planEnd
-    hasFailures = !topology.schedule.deliversSoon
+    hasFailures = !topology.schedule.deliversSoon || topology.hasPassingFailures
     promptWorkers = Set(topology.promptWorkers)
   }
 

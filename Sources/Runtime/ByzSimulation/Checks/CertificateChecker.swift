@@ -4,7 +4,7 @@ import ByzProtocol
 struct CertificateChecker {
   private let lastStep: Int
   private let signaturesNeeded: Int
-  private let honestServers: Set<NodeID>
+  private var honestServers: Set<NodeID>
   /// What honest servers have signed of final models.
   private var signed: Set<Statement> = []
   /// The hash of the final model that each node has last saved.
@@ -51,9 +51,13 @@ struct CertificateChecker {
   /// Records that `node` has lost its disk.
   mutating func forget(_ node: NodeID) { results[node] = nil }
 
+  /// Records that `node` has crashed for good.
+  mutating func lose(_ node: NodeID) { honestServers.remove(node) }
+
   /// Whether all honest servers have signed in one generation, and too few of them the same model.
   var haveServersDisagreed: Bool {
-    Dictionary(grouping: signed, by: \.generation).values.contains { statements in
+    Dictionary(grouping: signed.filter { honestServers.contains($0.author) }, by: \.generation).values.contains {
+      statements in
       let largest = Dictionary(grouping: statements, by: \.hash).values.map(\.count).max() ?? 0
       return statements.count == honestServers.count && largest < signaturesNeeded
     }

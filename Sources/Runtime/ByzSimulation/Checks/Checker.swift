@@ -4,7 +4,7 @@ import ByzProtocol
 /// Checks the invariants of a simulated run.
 ///
 /// It does not trust the state machines: it counts quorums from the vectors that it saw arrive, and records the honest
-/// servers' models itself. It does not check faulty nodes.
+/// servers' models itself. It does not check attackers.
 struct Checker {
   private(set) var violations: [Violation] = []
   var now = VirtualTime.start
@@ -71,6 +71,11 @@ struct Checker {
 
   mutating func lose(_ number: Int) { nodes[number].isLost = true }
 
+  /// Records that a node continues after a pause, in which its timers could not fire.
+  mutating func endPause(of number: Int) {
+    for index in nodes[number].waits.indices { nodes[number].waits[index].completeSince = nil }
+  }
+
   mutating func resume() {
     models = [:]
     gatherModels = [:]
@@ -125,8 +130,6 @@ struct Checker {
       check(report, by: number)
     case .diverge(let step):
       report(.survival, number, "diverged at step \(step)")
-    case .crash:
-      report(.survival, number, "crashed")
     case .convict(let evidence):
       if evidence.author.role == .server { gatherResults = nil }
       if isHonest[roster.number(evidence.author)] {

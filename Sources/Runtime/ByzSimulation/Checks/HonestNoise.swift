@@ -23,7 +23,7 @@ struct HonestNoise {
   init(in topology: Topology) {
     trained = 0..<topology.model.dimension - topology.model.statistics
     training = topology.training
-    isHonest = { topology.faults[$0] == nil }
+    isHonest = { topology.isHonest($0) }
     usesFirstGradient = !topology.isSynchronous
   }
 

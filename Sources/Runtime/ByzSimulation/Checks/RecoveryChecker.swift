@@ -17,8 +17,9 @@ struct RecoveryChecker {
   private let quorums: Quorums
   private let steps: Int
   private let roster: Roster
-  private let isHonest: [Bool]
-  private let (settlingTime, quietTime, planEnd): (VirtualTime, VirtualTime, VirtualTime)
+  private var isHonest: [Bool]
+  private let (settlingTime, quietTime): (VirtualTime, VirtualTime)
+  var planEnd: VirtualTime
   private var servers: [Int: Server] = [:]
   /// The honest servers that have complained about each generation.
   private var complainers: [Int: Set<Int>] = [:]
@@ -58,6 +59,12 @@ struct RecoveryChecker {
   }
 
   mutating func stop(_ node: Int) { servers[node] = nil }
+
+  /// Records that `node` has crashed for good.
+  mutating func lose(_ node: Int) {
+    stop(node)
+    isHonest[node] = false
+  }
 
   /// Records that `node` starts in `generation`, or enters it, with checkpoints of the steps `saved`.
   mutating func begin(_ generation: Int, with saved: [Int], by node: Int, at time: VirtualTime) {

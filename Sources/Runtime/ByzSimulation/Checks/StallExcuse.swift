@@ -5,6 +5,7 @@
 package enum StallExcuse: String, CaseIterable, Sendable {
   case workersLeft = "too few workers remain after some have left"
   case lateReturn = "a node was unreachable until its peers had waited in full and exited"
+  case lossyLinks = "a node that keeps losing its messages did not get the result"
   case longOutage = "a failure lasted for more than ten minutes after the first final model"
   case differentModels = "the run is not timely, and the honest servers signed different final models"
   case beyondBounds = "more servers are faulty than the run tolerates"

@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzAggregation
 import ByzProtocol
 import ByzTopology
@@ -12,7 +13,7 @@ extension Topology {
   package var isTimely: Bool {
     let hasBoundedDelays =
       schedule.late == nil && schedule.loss == nil && schedule.adversary == nil && schedule.bandwidth == nil
-      && schedule.slowLinks.isEmpty
+      && schedule.slowLinks.isEmpty && !failures.contains(where: \.degradesLinks)
     guard agreesOnInputs, hasBoundedDelays, !isBeyondBounds, schedule.leaves.isEmpty, settings.retainedSteps >= 3,
       CustomFunction(aggregation.rule) == nil, nodes.values.allSatisfy({ $0.workShare == nil })
     else { return false }
@@ -27,7 +28,7 @@ extension Topology {
   /// The honest workers that every step must use: their gradient and four messages take at most 1 + `grace_share` times
   /// as long as the fastest honest worker's gradient. Empty unless the run is timely, and has no failures.
   package var promptWorkers: [NodeID] {
-    guard isTimely, schedule.deliversSoon else { return [] }
+    guard isTimely, schedule.deliversSoon, !hasPassingFailures else { return [] }
     let configuration = protocolConfiguration
     let allowance = settings.graceShare * fastestGradient
     let neededGrace = allowance + Double(configuration.maxAgreementDelayMilliseconds)
@@ -39,7 +40,7 @@ extension Topology {
     }
   }
 
-  private var honestWorkers: [NodeID] { quorums.workerIDs.filter { faults[$0] == nil } }
+  private var honestWorkers: [NodeID] { quorums.workerIDs.filter(isHonest) }
 
   /// In milliseconds, with all local steps.
   private func gradient(of worker: NodeID) -> Double {

@@ -51,7 +51,7 @@ package struct Violation: Hashable, Sendable, CustomStringConvertible {
     case rollback
     /// A node continues once it has a quorum for its step and its grace period is over.
     case progress
-    /// An honest node does not diverge or crash.
+    /// An honest node does not diverge, or stop without a reason.
     case survival
     /// Every honest node gets a result, unless there is a `StallExcuse`.
     case liveness

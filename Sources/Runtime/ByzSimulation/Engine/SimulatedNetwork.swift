@@ -1,26 +1,35 @@
 import ByzAdversary
 import ByzNumerics
+import ByzProtocol
 
 /// Draws when messages arrive.
 struct SimulatedNetwork {
   private let schedule: Schedule
   private let roster: Roster
   private let slow: [Double]
-  private let cuts: [(cut: Schedule.Cut, inside: [Bool])]
+  /// The longest delay that the failures of a node add to its messages, in milliseconds.
+  private let injectedDelay: Double
+  private var cuts: [(cut: Schedule.Cut, inside: [Bool])] = []
   var generator: SeededGenerator
   /// In milliseconds, for each node.
   private var (sendingUntil, receivingUntil): ([Double], [Double])
 
   private static let maxRetransmissions = 20
 
-  init(_ schedule: Schedule, roster: Roster, seed: UInt64) {
+  init(_ schedule: Schedule, roster: Roster, seed: UInt64, injectedDelay: Double = 0) {
+    self.injectedDelay = injectedDelay
     self.schedule = schedule
     self.roster = roster
     slow = roster.all.map { schedule.slow[roster.id($0)] ?? 0 }
-    cuts = schedule.cuts.map { cut in (cut, roster.all.map { cut.nodes.contains(roster.id($0)) }) }
     generator = SeededGenerator(seed: seed, path: [RandomPurpose.network])
     sendingUntil = slow.map { _ in 0 }
     receivingUntil = slow.map { _ in 0 }
+    for cut in schedule.cuts { add(cut) }
+  }
+
+  mutating func add(_ cut: Schedule.Cut) {
+    let inside = roster.all.map { cut.nodes.contains(roster.id($0)) }
+    cuts.append((cut, inside))
   }
 
   /// The arrival time of a message that is sent now; nil if it is lost.
@@ -48,6 +57,7 @@ struct SimulatedNetwork {
     var arrival = isRushing ? now : now + VirtualTime(milliseconds: delay)
     for (cut, inside) in cuts where Self.isCut(cut, from: inside[sender], to: inside[receiver]) {
       guard VirtualTime(milliseconds: cut.from) <= now, now < VirtualTime(milliseconds: cut.to) else { continue }
+      if cut.spared.contains(roster.id(inside[sender] ? receiver : sender)) { continue }
       if cut.isLossy { return nil }
       arrival = max(arrival, VirtualTime(milliseconds: cut.to + draw(in: schedule.delay)))
     }
@@ -94,7 +104,7 @@ struct SimulatedNetwork {
   func maxDelay(bytes: Int, vectors: Int) -> Double {
     let slowest = slow.max() ?? 0
     let transfers = Double(vectors) * (Self.transferTime(of: bytes, schedule) ?? 0)
-    let links = schedule.slowLinks.map(\.delay).reduce(0, +)
+    let links = schedule.slowLinks.map(\.delay).reduce(injectedDelay, +)
     return transfers + schedule.delay.upperBound + 2 * slowest + links + (schedule.late?.upTo ?? 0) + 5
       * (schedule.loss?.again ?? 0)
       + (schedule.adversary?.hold ?? 0) + schedule.gradient

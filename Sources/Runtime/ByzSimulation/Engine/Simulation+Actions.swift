@@ -45,18 +45,20 @@ extension Simulation {
     }
     // The checker cannot see the progress of a node that is not yet allowed to sign.
     if !configuration.areVectorsSigned || nodes[node].hasSentVector { checker.checkProgress(node, at: now) }
+    try beginDueFailures(of: node)
   }
 
   private func perform(_ action: Action, of node: Int) throws {
+    nodes[node].failures?.observe(action)
     switch action {
-    case .send(let message, let receivers):
+    case .send(let message, _):
       if let step = message.committedStep {
         let next = SigningPosition(generation: nodes[node].session.generation, step: step + 1)
         nodes[node].disk.signed = max(nodes[node].disk.signed, next)
       }
-      try send(message, from: node, to: receivers)
-    case .forward(let message, let signed, let receivers):
-      try send(message, signed, from: node, to: receivers)
+      try transmit(action, from: node)
+    case .forward, .garble:
+      try transmit(action, from: node)
     case .computeGradient(let step, let draw, let poison, let work, let parameters):
       let promise = gradients.compute(
         of: node, at: parameters, step: step, draw: draw, poison: poison, work: work)
@@ -102,6 +104,7 @@ extension Simulation {
       nodes[node].disk.statements += certificate
       noteResult(of: node)
     case .enter(let generation, let retained, let claimants):
+      try sendHeldMessages(of: node)
       try trace(.entered(generation: generation, claimants: claimants), at: node)
       try enter(generation, saving: retained, by: node)
     case .persistSigningLimit(let position):
@@ -123,14 +126,12 @@ extension Simulation {
     case .diverge: try end(node, .diverged)
     case .finish:
       if isHonest[node], !nodes[node].isSettled { checker.report(.result, node, "ended without a result") }
+      try beginDueFailures(of: node)
+      guard nodes[node].condition == .running else { return }
+      try sendHeldMessages(of: node)
       try end(node, .finished)
-    case .crash: try end(node, .crashed)
     // In the simulator, colluding nodes already know all momentums.
     case .leak: break
-    // No receiver can decode the message.
-    case .garble(let message, let receivers, _):
-      try trace(.sent(message, to: receivers), at: node)
-      for receiver in receivers { try trace(.lost(message, to: receiver), at: node) }
     }
   }
 

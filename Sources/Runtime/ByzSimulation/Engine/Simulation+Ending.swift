@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzProtocol
 import ByzTopology
 
@@ -33,6 +34,9 @@ extension Simulation {
   var excuseForStall: StallExcuse? {
     let late = nodesWithoutResult
     let finished = roster.all.filter { isHonest[$0] && nodes[$0].resultAt != nil }
+    if !finished.isEmpty, late.allSatisfy({ hasFailure(of: $0) { $0.kind == .drop && $0.isPermanent } }) {
+      return .lossyLinks
+    }
     let holders = finished.filter { certificates != nil || roster.isServer($0) }
     if late.contains(where: { holders.count >= holdersNeeded(by: $0) }) {
       let hadItsChance = late.contains { node in
@@ -41,7 +45,7 @@ extension Simulation {
       return hadItsChance ? nil : .lateReturn
     }
     if mayStall { return .workersLeft }
-    let hasCrashes = !topology.schedule.restarts.isEmpty || !topology.schedule.outages.isEmpty
+    let hasCrashes = topology.hasRestarts
     if certificates == nil, !finished.isEmpty {
       let hasGeneration = nodes.contains { $0.disk.promised?.generations.ready ?? 0 > 0 }
       if hasCrashes || hasGeneration { return .endWithoutCertificates }
@@ -56,6 +60,10 @@ extension Simulation {
     return hasCrashes && recovery.hasReportedUnavoidableWait ? .tooFewCheckpoints : nil
   }
 
+  private func hasFailure(of node: Int, where isIncluded: (InjectedFailure) -> Bool) -> Bool {
+    topology.faults[roster.id(node)]?.failures.contains(where: isIncluded) ?? false
+  }
+
   /// From how many peers with a result `node` can get its own. Without certificates, it needs the usual median.
   private func holdersNeeded(by node: Int) -> Int {
     let quorums = configuration.quorums
@@ -68,7 +76,8 @@ extension Simulation {
     guard let resultAt = nodes[holder].resultAt else { return false }
     let linger = VirtualTime(milliseconds: Double(configuration.settings.lingerMilliseconds))
     // A node that has lost its disk may have said that it is done.
-    if let exit = nodes[holder].endedAt, exit < resultAt + linger, nodes[node].diskLosses == 0 { return true }
+    let hasForgotten = nodes[node].diskLosses > 0 || hasFailure(of: node, where: \.losesCheckpoints)
+    if let exit = nodes[holder].endedAt, exit < resultAt + linger, !hasForgotten { return true }
     guard let end = [nodes[holder].endedAt, nodes[node].endedAt].compactMap(\.self).min() else { return true }
     let turns = VirtualTime(milliseconds: Double(roster.all.count * configuration.settings.retryMilliseconds))
     return end > max(resultAt, failuresEnd) + Self.settlingTime(network, configuration) + turns

@@ -11,14 +11,20 @@ extension Simulation {
     for (index, outage) in topology.schedule.outages.enumerated() {
       queue.insert(.outage(index), at: VirtualTime(milliseconds: outage.at))
     }
-    for cut in topology.schedule.cuts where cut.isLossy {
-      for inside in roster.all where cut.nodes.contains(roster.id(inside)) {
-        let back = VirtualTime(milliseconds: cut.to + topology.schedule.delay.upperBound)
-        if cut.nodes.count == 1 { queue.insert(.newLinks(of: inside), at: back) }
-        for outside in roster.all where !cut.nodes.contains(roster.id(outside)) && roster.areLinked(inside, outside) {
-          queue.insert(.reconnection(of: inside, at: outside), at: back)
-          queue.insert(.reconnection(of: outside, at: inside), at: back)
-        }
+    for (index, cut) in topology.schedule.cuts.enumerated() {
+      queue.insert(.cut(index), at: VirtualTime(milliseconds: cut.from))
+      if cut.isLossy { scheduleReconnections(after: cut) }
+    }
+  }
+
+  func scheduleReconnections(after cut: Schedule.Cut) {
+    let back = VirtualTime(milliseconds: cut.to + topology.schedule.delay.upperBound)
+    let separated = roster.all.filter { !cut.nodes.contains(roster.id($0)) && !cut.spared.contains(roster.id($0)) }
+    for inside in roster.all where cut.nodes.contains(roster.id(inside)) {
+      if separated.count == roster.all.count - 1 { queue.insert(.newLinks(of: inside), at: back) }
+      for outside in separated where roster.areLinked(inside, outside) {
+        queue.insert(.reconnection(of: inside, at: outside), at: back)
+        queue.insert(.reconnection(of: outside, at: inside), at: back)
       }
     }
   }
@@ -27,11 +33,11 @@ extension Simulation {
   func mayFail(_ node: Int) -> Bool {
     let group = roster.isServer(node) ? configuration.quorums.servers : configuration.quorums.workers
     let faulty = roster.peers(of: node).count { mayBeMissing($0) }
-    return isHonest[node] && nodes[node].honestAgainAt == nil && faulty < group.byzantine
+    return !topology.countsAsFaulty(roster.id(node)) && nodes[node].honestAgainAt == nil && faulty < group.byzantine
   }
 
   private func mayBeMissing(_ node: Int) -> Bool {
-    !isHonest[node] || nodes[node].honestAgainAt != nil || nodes[node].hasLeft
+    topology.countsAsFaulty(roster.id(node)) || nodes[node].honestAgainAt != nil || nodes[node].hasLeft
   }
 
   /// Whether the protocol permits a stall: workers have left, the others may be too few, and too few have left for the
@@ -101,7 +107,7 @@ extension Simulation {
   static func equivocations(
     _ topology: Topology, _ network: SimulatedNetwork, _ configuration: ProtocolConfiguration
   ) -> EquivocationChecker? {
-    guard topology.areVectorsSigned, topology.schedule.deliversSoon else { return nil }
+    guard topology.areVectorsSigned, topology.schedule.deliversSoon, !topology.hasPassingFailures else { return nil }
     let transit = 3 * network.maxDelay(bytes: 4 * configuration.length(of: .gatherModel), vectors: 0)
     return EquivocationChecker(configuration, transit: VirtualTime(milliseconds: transit))
   }

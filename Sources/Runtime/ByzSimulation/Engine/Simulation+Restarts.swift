@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzProtocol
 import ByzRunStore
 import ByzTopology
@@ -13,11 +14,7 @@ extension Simulation {
     let node = roster.number(restart.node)
     let isFree = restart.hasDisk && configuration.quorums.hasServerMajority
     guard nodes[node].condition == .running, isFree || !nodes[node].isSettled else { return }
-    if nodes[node].isSettled {
-      nodes[node].isSettled = false
-      nodes[node].hasLeft = false
-      if isHonest[node] { unfinishedNodes += 1 }
-    }
+    unsettle(node)
     if !isFree {
       // Servers need each other to agree on the step from which they resume.
       let areResuming =
@@ -28,8 +25,27 @@ extension Simulation {
       }
       nodes[node].honestAgainAt = roster.peers(of: node).filter { isHonest[$0] }.map { nodes[$0].step }.max() ?? 0
     }
+    try announce(InjectedFailure(.restart, ["after_ms": restart.after.rounded()]), of: node)
     try crash(node, isOrderly: restart.hasDisk ? nil : true)
     queue.insert(.start(node, hasDisk: restart.hasDisk), at: now + VirtualTime(milliseconds: restart.after))
+  }
+
+  /// Kills the process of a node with the failure `restart`, however many other nodes are faulty.
+  func kill(_ node: Int, losingCheckpoints: Bool) throws {
+    unsettle(node)
+    try crash(node, isOrderly: false)
+    nodes[node].wasKilled = true
+    guard losingCheckpoints else { return }
+    for checkpoint in nodes[node].disk.checkpoints { nodes[node].disk.loseCheckpoint(of: checkpoint.step) }
+    certificates?.forget(roster.id(node))
+  }
+
+  /// Waits for `node` again.
+  private func unsettle(_ node: Int) {
+    guard nodes[node].isSettled else { return }
+    nodes[node].isSettled = false
+    nodes[node].hasLeft = false
+    if isHonest[node] { unfinishedNodes += 1 }
   }
 
   /// - Parameter isOrderly: whether the node can save its state; nil for half of the crashes. Some of the others lose
@@ -46,15 +62,17 @@ extension Simulation {
     nodes[node].hasDeadline = false
     nodes[node].hasGivenUp = false
     nodes[node].unsyncedStep = nil
+    nodes[node].pausedUntil = .start
+    nodes[node].wasKilled = false
+    nodes[node].failures?.endProcess()
     nodes[node].incarnation += 1
     recovery.stop(node)
     try trace(.stopped, at: node)
   }
 
   /// Whether a node may ever read its checkpoints. In other runs they would only take memory.
-  private var mayResume: Bool {
-    !topology.schedule.outages.isEmpty || !topology.schedule.restarts.isEmpty
-      || topology.faults.values.contains { $0.contains("complain") }
+  static func mayResume(_ topology: Topology) -> Bool {
+    topology.hasRestarts || topology.faults.values.contains { $0.contains("complain") }
   }
 
   private func save(_ checkpoints: [Checkpoint], of node: Int) {
@@ -72,6 +90,7 @@ extension Simulation {
   func stopAll(_ plan: Int) throws {
     let outage = topology.schedule.outages[plan]
     for node in roster.all where isHonest[node] || nodes[node].condition != .ended {
+      try announce(InjectedFailure(.restart, ["after_ms": outage.after.rounded()]), of: node)
       try crash(node, isOrderly: outage.isOrderly ? true : nil)
       if outage.joining.contains(roster.id(node)) { nodes[node].disk = Disk() }
       nodes[node].honestAgainAt = nil
@@ -89,7 +108,7 @@ extension Simulation {
     unfinishedNodes = isHonest.count { $0 }
     lastProgress = now
     checker.resume()
-    certificates = CertificateChecker(configuration) { topology.faults[$0] == nil }
+    certificates = CertificateChecker(configuration) { isHonest[roster.number($0)] }
     recovery.beginExecution()
   }
 
@@ -117,7 +136,7 @@ extension Simulation {
       certificates?.forget(roster.id(node))
     }
     // Every other time only the process ended, and not the host.
-    if nodes[node].incarnation % 2 == 1 {
+    if nodes[node].wasKilled || nodes[node].incarnation % 2 == 1 {
       let disk = nodes[node].disk
       nodes[node].disk.reserved = disk.reserved.map { min($0, disk.signed) }
     }

@@ -57,6 +57,22 @@ package final class Simulation {
     case stop(Int)
     case start(Int, hasDisk: Bool)
     case outage(Int)
+    /// A cut of the schedule begins.
+    case cut(Int)
+    case continuation(of: Int)
+    /// A delayed message of the node may be due.
+    case dueMessages(of: Int)
+
+    /// The node that handles the event, if a pause of that node postpones it.
+    var pausableNode: Int? {
+      switch self {
+      case .event(_, let node, _), .timer(_, let node, _, _), .gradient(_, _, _, let node, _, _),
+        .reconnection(_, let node):
+        node
+      case .delivery(let delivery): delivery.receiver
+      case .newLinks, .stop, .start, .outage, .cut, .continuation, .dueMessages: nil
+      }
+    }
   }
 
   struct Delivery {
@@ -93,6 +109,13 @@ package final class Simulation {
     /// Whether it is a server that has made all steps in one process, and so gives up without a certificate.
     var hasDeadline = false
     var hasGivenUp = false
+    /// Nil unless its faults include failures.
+    var failures: NodeFailures?
+    var pausedUntil = VirtualTime.start
+    /// The time of the next `dueMessages` event, if that is in the future.
+    var messagesDueAt = VirtualTime.start
+    /// Whether only its process was killed last time, and its host has kept running.
+    var wasKilled = false
 
     init(machine: any Machine, session: Session) {
       self.machine = machine
@@ -104,11 +127,13 @@ package final class Simulation {
   let configuration: ProtocolConfiguration
   let hooks: Hooks
   let roster: Roster
-  let isHonest: [Bool]
+  /// False for attackers, and for a node from its injected crash on.
+  var isHonest: [Bool]
   let faultPlan: FaultPlan
   /// The faulty workers whose attack reads the honest workers' momentums.
   let informedNodes: [Int]
   let observer: Observer?
+  let mayResume: Bool
   var nodes: [Node] = []
   var queue = EventQueue<SimulationEvent>()
   var now = VirtualTime.start
@@ -121,7 +146,8 @@ package final class Simulation {
   var areFaultyNodesSilent = false
   var catchUps = 0
   let quietTime: VirtualTime
-  let planEnd: VirtualTime
+  /// When the last failure that is known so far is over, and the grace period of step 0 after it.
+  var planEnd: VirtualTime
   var fingerprints: Fingerprints
   var signatures: IdealSignatures
   /// Detects redundant messages. Nil if links are lossy, since nodes must then retransmit.
@@ -161,6 +187,7 @@ package final class Simulation {
     let needNorms = training.gradientClip != nil && training.weightDecay == 0 && training.localSteps == 1
     self.gradients = Gradients(threads: threads, needNorms: needNorms)
     self.observer = observer
+    mayResume = Self.mayResume(topology)
     var configuration = topology.protocolConfiguration
     configuration.loop = topology.simulatedLoop
     configuration.resources.distanceCache = DistanceCache()
@@ -169,19 +196,23 @@ package final class Simulation {
     self.hooks = hooks
     let roster = Roster(configuration.quorums)
     self.roster = roster
-    let isHonest = roster.all.map { topology.faults[roster.id($0)] == nil }
+    let isHonest = roster.all.map { topology.isHonest(roster.id($0)) }
     self.isHonest = isHonest
     let faultPlan = topology.faultPlan(channel: .omniscience)
     self.faultPlan = faultPlan
     informedNodes = roster.all.filter { faultPlan.usesHonestMomentums(roster.id($0)) }
+    let failures = topology.failures
     network = SimulatedNetwork(
-      topology.schedule.scaled(forLocalSteps: training.localSteps), roster: roster, seed: topology.seed)
+      topology.schedule.scaled(forLocalSteps: training.localSteps), roster: roster, seed: topology.seed,
+      injectedDelay: topology.faults.values.map { $0.failures.map(\.maxDelayMilliseconds).reduce(0, +) }.max() ?? 0)
     links = LinkQueues(nodes: roster.all.count, capacity: 2 * configuration.settings.retainedSteps)
     checker = Checker(
       configuration, isHonest: isHonest, initialParameters: try InitialModel(of: topology).parameters(),
       holdsDelta: Self.holdsDelta(topology))
-    planEnd = Self.planEnd(topology.schedule, configuration.settings)
-    quietTime = Self.quietTime(network, configuration, after: planEnd)
+    let planEnd = Self.planEnd(topology.schedule, configuration.settings)
+    self.planEnd = planEnd
+    let injectedTime = VirtualTime(milliseconds: Double(failures.compactMap(\.milliseconds).reduce(0, +)))
+    quietTime = Self.quietTime(network, configuration, after: planEnd + injectedTime)
     recovery = RecoveryChecker(
       configuration, isHonest: isHonest, settlingTime: Self.settlingTime(network, configuration), quietTime: quietTime,
       planEnd: planEnd)
@@ -189,14 +220,19 @@ package final class Simulation {
     signatures = IdealSignatures(isHonest: isHonest, roster: roster, signsGenerations: hooks.signsGenerations)
     equivocations = Self.equivocations(topology, network, configuration)
     agreement = AgreementChecker(topology, configuration, planEnd: planEnd)
-    certificates = CertificateChecker(configuration) { topology.faults[$0] == nil }
-    if topology.schedule.keepsLinks {
+    certificates = CertificateChecker(configuration, isHonest: topology.isHonest)
+    if topology.schedule.keepsLinks, !topology.hasPassingFailures {
       duplicateDetector = DuplicateDetector(nodes: roster.all.count, retaining: configuration.settings.retainedSteps)
     }
     unfinishedNodes = isHonest.count { $0 }
     for number in roster.all {
       nodes.append(Node(machine: try newMachine(of: number, resuming: nil), session: newSession(of: number)))
-      if !roster.isServer(number) { self.gradients.add(try gradients(roster.id(number)), of: number) }
+      let id = roster.id(number)
+      if topology.faults[id]?.failures.isEmpty == false {
+        nodes[number].failures = NodeFailures(
+          of: id, faults: topology.faults, in: topology.quorums, seed: topology.seed)
+      }
+      if !roster.isServer(number) { self.gradients.add(try gradients(id), of: number) }
     }
   }
 
@@ -274,6 +310,10 @@ package final class Simulation {
   private var isCutShort: Bool { endsAtViolation && violations.contains { $0.invariant != .liveness } }
 
   private func handle(_ event: SimulationEvent) throws {
+    if let node = event.pausableNode, nodes[node].pausedUntil > now {
+      queue.insert(event, at: nodes[node].pausedUntil)
+      return
+    }
     switch event {
     case .event(let event, let node, let incarnation):
       guard nodes[node].incarnation == incarnation else { return }
@@ -308,6 +348,15 @@ package final class Simulation {
       try start(node, hasDisk: hasDisk)
     case .outage(let plan):
       try stopAll(plan)
+    case .cut(let plan):
+      let cut = topology.schedule.cuts[plan]
+      let partition = InjectedFailure(.partition, ["ms": max(1, (cut.to - cut.from).rounded())])
+      for node in cut.nodes.sorted() { try announce(partition, of: roster.number(node)) }
+    case .continuation(let node):
+      try endPause(of: node)
+    case .dueMessages(let node):
+      try sendDueMessages(of: node)
+      scheduleDueMessages(of: node)
     }
   }
 

@@ -71,6 +71,7 @@ extension TraceDigest {
     switch what {
     case .event(.start): add(1)
     case .stopped: add(2)
+    case .injected, .continued: break
     case .event(.received(let message, let sender, _)): add(3, message, sender)
     case .event(.gradient(let step, let draw, _, _, _)):
       add(4)

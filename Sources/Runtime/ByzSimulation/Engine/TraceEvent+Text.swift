@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzProtocol
 import ByzText
 
@@ -17,6 +18,8 @@ extension TraceEvent.What: CustomStringConvertible {
     switch self {
     case .event(.start): "starts"
     case .stopped: "crashes, and will restart"
+    case .injected(let failure): "gets the failure \(failure)"
+    case .continued: "continues after its pause"
     case .event(.received(let message, let sender, _)): "receives \(message.text) from \(sender)"
     case .event(.gradient(let step, let draw, _, _, _)):
       "has computed the gradient of step \(step)" + (draw > 0 ? ", draw \(draw)" : "")

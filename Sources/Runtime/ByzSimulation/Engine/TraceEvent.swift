@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzProtocol
 
 /// An event of a simulated run.
@@ -11,6 +12,10 @@ package struct TraceEvent: Sendable {
     case event(Event)
     /// The node crashed, and will restart.
     case stopped
+    /// A failure of the topology's `faults`, or of its schedule, begins.
+    case injected(InjectedFailure)
+    /// A pause is over.
+    case continued
     case sent(Message, to: [NodeID])
     /// A message of the node was lost: in a lossy cut, in a crash, or because newer messages replaced it on a full
     /// link.

@@ -21,17 +21,6 @@ extension Assignment {
     self.init(path: path, value: try Tree.parse(String(parts[1]), origin: { _ in origin }) ?? nothing)
   }
 
-  /// Parses an argument of `--fault`, `NODE=FAULT`. It replaces the node's fault in the file.
-  init(fault assignment: String) throws(TopologyError) {
-    let origin = Origin.option("--fault", assignment)
-    let parts = assignment.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-    guard parts.count == 2, !parts[0].isEmpty, !parts[1].isEmpty else {
-      throw origin.error("expected NODE=FAULT, as in --fault worker-3=little-is-enough or server-1=reversed:scale=100")
-    }
-    let value = Tree(content: .scalar(parts[1], isPlain: false), origin: origin)
-    self.init(path: [TopologyKey.faults.rawValue, parts[0]], value: value)
-  }
-
   /// Splits `text` at dots; nil if it is no valid path.
   static func path(spelled text: Substring) -> [String]? {
     let path = text.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
@@ -49,6 +38,18 @@ extension Assignment {
 
   private var faultyNodes: Set<NodeID>? {
     guard path.count == 2, path[0] == TopologyKey.faults.rawValue else { return nil }
-    return FaultValues.nodes(called: path[1]).map(Set.init)
+    return NodeID.all(called: path[1]).map(Set.init)
+  }
+}
+
+extension Tree.Entry {
+  /// Parses an argument of `--fault`, `NODE=FAULT`, as an entry of the section `faults`.
+  init(fault option: String) throws(TopologyError) {
+    let origin = Origin.option("--fault", option)
+    let parts = option.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+    guard parts.count == 2, !parts[0].isEmpty, !parts[1].isEmpty else {
+      throw origin.error("expected NODE=FAULT, as in --fault worker-3=little-is-enough or server-1=reversed:scale=100")
+    }
+    self.init(key: parts[0], origin: origin, value: Tree(content: .scalar(parts[1], isPlain: false), origin: origin))
   }
 }

@@ -129,9 +129,10 @@ extension Field {
 
 extension NodePlacement {
   fileprivate init(_ section: Section<NodeKey>, role: Role, directory: String) {
-    // Workers only open connections, so they need no address.
+    // Workers only open connections, so they need no address. A launcher chooses one for a site without a host.
+    let isLocal = section[.site].value != nil && section[.host].value == nil
     let address =
-      role == .server
+      role == .server && !isLocal
       ? section[.address].required("the address at which other nodes reach this server, as tcp://HOST:PORT")
       : section[.address]
     if role == .worker, section[.bus].value != nil {

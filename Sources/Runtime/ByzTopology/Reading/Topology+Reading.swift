@@ -39,15 +39,16 @@ extension Topology {
         problems.add(error)
       }
     }
+    var faultOptions: [Tree.Entry] = []
     for fault in faults {
-      do { try Assignment(fault: fault).apply(to: &tree) } catch { problems.add(error) }
+      do { faultOptions.append(try Tree.Entry(fault: fault)) } catch { problems.add(error) }
     }
     try problems.throwIfAny()
     for assignment in defaults {
       let assumed = try Assignment(option: assignment)
       if !tree.holds(assumed.path[...]), !assigned.contains(assumed.path) { try assumed.apply(to: &tree) }
     }
-    try self.init(tree, file: path)
+    try self.init(tree, file: path, faultOptions: faultOptions)
   }
 
   static func tree(in text: String, of path: String) throws(TopologyError) -> Tree {
@@ -65,7 +66,7 @@ extension Topology {
   }
 
   /// Reads a topology from its tree. `path` resolves relative paths.
-  init(_ tree: Tree, file path: String) throws(TopologyError) {
+  init(_ tree: Tree, file path: String, faultOptions: [Tree.Entry] = []) throws(TopologyError) {
     let problems = Problems { Topology.fieldPaths }
     let file = TopologyFile(path: path)
     let root = Section<TopologyKey>(Field(path: "", origin: .line(1, of: path), value: tree, problems: problems))
@@ -82,7 +83,7 @@ extension Topology {
     let kind = root[.protocol].choice(of: ProtocolKind.self) ?? .agreed
     let quorum = QuorumValues(root[.quorum], checkpoint: root[.checkpoint], in: kind)
     let quorums = quorum.quorums(servers: servers, workers: workers)
-    var faults = FaultValues(root[.faults], directory: directory)
+    var faults = FaultValues(root[.faults], options: faultOptions, directory: directory)
     let launch = LaunchSettings(root[.launch])
     let schedule = ScheduleValues(root[.simulation])
     // The following checks compare fields, so all of them must be valid.
@@ -94,12 +95,13 @@ extension Topology {
     if kind != .agreed, training.parameters.precision != .float32 {
       training.section["precision"].report("protocol: \(kind) sends only float32; leave out one of the two fields")
     }
-    faults.restrict(to: quorums)
+    let listing = servers.listing + workers.listing
+    let placements = Dictionary(listing.map { ($0.id, $0.placement) }) { first, _ in first }
+    faults.resolve(in: quorums, placements: placements)
     if model.workload.isDescribed { faults.check(model.workload.trainedTensors) }
     faults.checkPoisons(for: model.workload, in: training.parameters)
     schedule.check(quorums)
     model.workload.check(model.model, workers: quorums.workers.indexLimit)
-    let listing = servers.listing + workers.listing
     if !type(of: model.workload).hasData {
       for node in listing where node.placement.dataPath != nil { Workloads.reportUnusedData(node.section[.data]) }
     }
@@ -117,8 +119,7 @@ extension Topology {
     try problems.throwIfAny()
     self.init(
       name: name, seed: UInt64(seed), model: model.workload, training: training.parameters, quorums: quorums,
-      settings: quorum.settings, security: chosenSecurity,
-      nodes: Dictionary(uniqueKeysWithValues: listing.map { ($0.id, $0.placement) }), faults: faults.specifications,
+      settings: quorum.settings, security: chosenSecurity, nodes: placements, faults: faults.specifications,
       schedule: schedule.schedule, rule: training.rule)
     self.initialModel = initialModel
     self.launch = launch
@@ -129,6 +130,7 @@ extension Topology {
     leftToProgram = Set(ProgramDefault.allCases).filter { !tree.holds($0.rawValue.components(separatedBy: ".")[...]) }
     fitDefaultsToLength()
     self = computing(with: self.model(of: nil))
+    if knowsSteps { faults.check(steps: self.training.steps) }
     if let problem = privacyProblem { training.section["privacy"].report(problem) }
     if let problem = filterProblem { root[.protocol].report(problem) }
     if let problem = balanceProblem { training.section[balanceKey].report(problem) }

@@ -66,10 +66,10 @@ extension Topology {
           + "Below, n is the number of nodes of a role, and f of them may be Byzantine."),
       "checkpoint": .mapping(ProtocolSettings.checkpointFields.schema(defaultValue: ProtocolSettings())).described(
         "A checkpoint is a node's state on its disk, from which a stopped run [continues](../guides/resuming.md)."),
-      "faults": .mapping(from: "^(server|worker)-[0-9]+(-[0-9]+)?$", to: fault).described(
-        "The [attacks and failures](faults.md) to inject for an experiment, as in `{worker-3: reversed}`. Nodes "
-          + "without an entry are honest. `worker-5-9` stands for five workers. If a node has two entries, the later "
-          + "one counts."
+      "faults": .mapping(from: "^.+$", to: fault).described(
+        "The [attacks and failures](faults.md) to inject for an experiment, as in `{worker-3: reversed}`. "
+          + "`worker-5-9` stands for five workers, and a site's name for all its nodes. If several entries name a "
+          + "node, it gets the faults of all."
       ),
       "launch": .mapping(LaunchSettings.fields.schema(defaultValue: LaunchSettings())).described(
         "What `launch` takes along to other hosts. See [programs.md](../hosts/programs.md)."),

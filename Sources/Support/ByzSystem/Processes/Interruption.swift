@@ -1,3 +1,4 @@
+import CProcess
 import Dispatch
 import Foundation
 import Synchronization
@@ -68,3 +69,8 @@ package final class Interruption: @unchecked Sendable {  // Safe: dispatch sourc
 
 /// Ends the process like a crash, without saving or sending anything.
 package func exitAsCrashed() -> Never { _exit(ExitStatus.crashed) }
+
+/// Freezes this process, and returns when it continues: after `milliseconds`, or at a SIGCONT.
+package func pauseProcess(forMilliseconds milliseconds: Int) throws(Failure) {
+  guard byz_pause_for(Int64(milliseconds)) == 0 else { throw Failure(description: "cannot pause: \(Errno.last)") }
+}

@@ -44,6 +44,10 @@ int byz_open_process(pid_t process);
 // `pidfd_send_signal`. Returns 0, or -1 with errno set.
 int byz_signal_process(int descriptor, int signal);
 
+// Stops this process with SIGSTOP. A timer of the kernel continues it after `milliseconds`, which must be positive, so
+// it needs no other process for that. Returns 0 when the process runs again, or -1 with errno set.
+int byz_pause_for(int64_t milliseconds);
+
 // Makes C's `stdout`, and so Swift's `print`, write to standard error. The descriptor of standard output is unchanged.
 void byz_print_to_standard_error(void);
 

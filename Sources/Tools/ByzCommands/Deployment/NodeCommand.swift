@@ -1,4 +1,5 @@
 import ArgumentParser
+import ByzAdversary
 import ByzCrypto
 import ByzLaunch
 import ByzModels
@@ -161,6 +162,9 @@ struct NodeCommand: Command {
     let node = plan.node
     let topology = plan.topology
     let directory = plan.directory
+    if directory.readAccount(of: node, in: topology).injectedEnd?.losesCheckpoints == true {
+      directory.removeCheckpoints(of: node, in: topology)
+    }
     directory.recordStart(of: node)
     try record(plan.terms, of: node, in: directory, plan.keys)
     let logger = try openLog(of: node, in: directory, of: topology)

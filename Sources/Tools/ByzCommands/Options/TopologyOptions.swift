@@ -10,7 +10,7 @@ struct TopologyOverrides: ParsableArguments {
     name: .customLong("fault"),
     help: ArgumentHelp(
       "Make a node attack or fail, as in worker-3=reversed:scale=10. \(executableName) faults lists the names, and "
-        + "'none' makes a node honest. Repeatable.", valueName: "node=fault"))
+        + "'none' removes a node's faults. Repeated options add up.", valueName: "node=fault"))
   var faults: [String] = []
 
   /// Never executes code that the topology names.

@@ -40,6 +40,19 @@ extension FaultsCommand {
     terminal, `byzsgd faults` lists the common ones, `byzsgd faults --all` lists all, and `byzsgd faults NAME`
     explains one.
 
+    ## Attacks and failures
+
+    A node that *attacks* is Byzantine: it lies, withholds its vectors, or wastes the time of others. Summaries and
+    charts leave out what it reports.
+
+    A node with a *failure* is honest. It crashes, restarts or pauses, or its links are slow, lossy or cut. It runs as it
+    would without the failure, and its results count like those of any other node. Each failure that happens is an
+    [incident](../guides/failures.md) of the run, and the summary warns of one that never happened.
+
+    Any number of nodes can have a failure that ends. But a node takes one of the f places of its role if it attacks,
+    crashes, loses its checkpoints, or drops messages for ever. So does one that restarts in a run with at most 3f
+    servers. If that makes more nodes faulty than the topology tolerates, the run starts with a warning.
+
     ## Inject a fault
 
     Pass `--fault worker-3=reversed` to `byzsgd simulate` or `byzsgd launch`, or add the faults to the topology:
@@ -47,13 +60,24 @@ extension FaultsCommand {
     ```yaml
     faults:
       server-1: reversed:scale=10,from=100    # with parameters
-      worker-3: sign-flip + slow:ms=5         # two faults, applied in this order
-      worker-5: none                          # an honest node
+      worker-3: sign-flip + slow:ms=5         # two faults
+      worker-0-2: pause:step=50,ms=2000       # three workers
+      north:                                  # all nodes of the site north
+        - restart:step=100
+        - partition:step=200,ms=3000
     ```
 
-    A fault lasts for the whole run, unless you set `from`, its first step, or `until`, the first step without it.
-    Only `complain` and the faults with a parameter `step` lack these two. If more nodes have faults than the topology
-    tolerates, the run starts with a warning.
+    If several entries name a node, it gets the faults of all, and `none` removes those of the earlier ones. Repeated
+    `--fault` options add up in the same way, and replace what the file gives that node. An entry from `--set` or from a
+    grid also replaces it. [`byzsgd inject`](../guides/failures.md#break-a-live-run) causes the same failures in a run
+    that has already begun.
+
+    An attack lasts for the whole run, unless you set `from`, its first step, or `until`, the first step without it.
+    Only `complain` and the attacks with a parameter `step` lack these two.
+
+    A failure begins when its node has completed `step` steps, or has skipped that step while it caught up. It lasts for
+    a time in milliseconds, since a run may make no steps meanwhile. It happens once, even if a restart or `resume`
+    repeats its step. A step beyond the end of the run is an error.
 
     ## Notation
 
@@ -72,8 +96,8 @@ extension FaultsCommand {
   private static let accomplices = """
     ## Accomplices
 
-    All attackers of a run work together, even outside the steps that their faults cover. Nodes that only have network
-    failures, crashes or pauses take no part in that. What an attacking worker knows depends on the run:
+    All attackers of a run work together, even outside the steps that their attacks cover. What an attacking worker
+    knows depends on the run:
 
     - **In a simulation,** it knows all honest momentums that a server can wait for, and its own vector arrives before
       the last of them.

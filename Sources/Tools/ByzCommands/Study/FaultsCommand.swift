@@ -6,12 +6,14 @@ struct FaultsCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "faults", abstract: "List the attacks and failures that you can inject.",
     discussion: """
-      A fault makes a node misbehave on purpose, so that you can see how a run copes. Inject one into simulate or \
-      launch with --fault NODE=NAME, or with parameters:
+      A fault is an attack, which makes a node Byzantine, or a failure of an honest node, such as a restart. Inject \
+      one into simulate or launch with --fault NODE=NAME, or with parameters:
 
         --fault worker-3=reversed:scale=10,from=100
+        --fault server-1=restart:step=200,after_ms=3000
 
-      To give a node several faults, join them with ' + ', including the spaces. The fault 'none' makes a node honest.
+      To give a node several faults, repeat the option. A site's name stands for all its nodes. The fault 'none' \
+      removes those that the topology gives. \(executableName) inject causes the same failures in a live run.
       """)
 
   private static let width = 80
@@ -22,7 +24,7 @@ struct FaultsCommand: Command {
     "reversed", "sign-flip", "random", "nan", "label-flip", "equivocation",
     "little-is-enough", "fall-of-empires", "min-max", "min-sum", "mimic",
     "fang", "lock-out", "split-growth", "backdoor", "relabel", "python",
-    "silent", "slow", "drop", "partition", "crash", "hang", "restart",
+    "silent", "slow", "drop", "partition", "crash", "pause", "restart",
   ]
 
   @Argument(help: "The faults to explain in full. Without a name, the common ones are listed in brief.")

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ByzAdversary
 import ByzLaunch
 import ByzNumerics
 import ByzProtocol
@@ -6,85 +7,68 @@ import ByzReport
 import ByzRunStore
 import ByzSystem
 import ByzText
+import ByzTopology
 import Foundation
 
 struct InjectCommand: Command {
   static let configuration = CommandConfiguration(
-    commandName: "inject", abstract: "Kill, restart or pause a node of a live run.",
+    commandName: "inject", abstract: "Make a node of a live run fail.",
     discussion: """
-      Acts on a node that runs on this host, to show how the run copes:
+      Acts on nodes that you run on this host, to show how the run copes. Failures are written as for --fault, and \
+      \(executableName) faults lists them:
 
-        \(executableName) inject runs/first server-1 pause 10s
-        \(executableName) inject runs/first worker-2 restart
-        \(executableName) inject runs/first server-0 kill
+        \(executableName) inject runs/first server-1 pause:ms=10000
+        \(executableName) inject runs/first worker-2 restart:step=400
+        \(executableName) inject runs/first worker-0-3 slow:ms=50,for_ms=10000
+        \(executableName) inject runs/first server-2 partition:ms=5000
+        \(executableName) inject runs/first server-0 crash
 
-      kill ends the node's process without warning, and the launcher leaves it down. If the run cannot do without the \
-      node, it fails; \(executableName) resume continues it.
+      With a step, the command first waits until the run has reached it. It returns when the failure has begun, or \
+      after a restart, when the new process runs. A node ends a pause or a failure of its links by itself.
 
-      restart does the same, but the launcher starts the node again. It also brings back a node that is down.
+      A restart also brings back a node that is down. If the run cannot do without a crashed node, it fails; \
+      \(executableName) resume continues it.
 
-      pause freezes the node's process, and returns when the node continues. Ctrl-C ends the pause early.
-
-      The report marks these incidents as injected. To make a node lie, pass --fault to launch.
+      The summary and the report show these failures as incidents. To make a node lie, pass --fault to launch.
       """)
-
-  enum Action: String, ExpressibleByArgument, CaseIterable {
-    case kill, restart, pause
-  }
 
   @OptionGroup var run: RunArgument
 
-  @Argument(help: "The node, such as server-0 or worker-3.")
-  var node: String
+  @Argument(help: "A node such as server-0, several such as worker-0-3, or a site.")
+  var nodes: String
 
-  @Argument(help: "What to do with it.")
-  var action: Action
+  @Argument(help: "The failure, such as pause:ms=3000.")
+  var failure: String
 
-  @Argument(help: "For pause: how long, such as 500ms, 10s, 5min or 1h.")
-  var duration: String?
-
-  @Option(help: ArgumentHelp("First wait until the run has reached this step.", valueName: "step"))
-  var atStep: Int?
-
-  /// With `--at-step`, the launcher may still be preparing the run.
+  /// For a failure with a step, the launcher may still be preparing the run.
   private static let startTimeout = Duration.seconds(60)
   private static let pollSeconds = 0.05
 
   func perform() throws -> Int32 {
-    let length = try pauseLength()
+    let failure = try checkingUsage { try InjectedFailure(argument: self.failure) }
+    try require(
+      !failure.degradesLinks || failure.milliseconds != nil,
+      "say how long the failure lasts: add for_ms, as in \(failure.kind):for_ms=10000")
+    try require(failure.group == nil, "inject cuts each node off from all others; 'group' works only with --fault")
     let directory = RunDirectory(path: RunDirectory.absolute(run.run))
-    if atStep != nil { waitForTopology(in: directory) }
-    let injection = Injection(into: try findNode(in: directory), in: directory)
-    if let atStep { try wait(for: atStep) }
-    switch action {
-    case .kill: return try finish(printing: "killed \(node) (process \(injection.kill()))\n")
-    case .restart: return try finish(printing: "restarted \(node) (now process \(injection.restart()))\n")
-    case .pause:
-      let hasContinued = try injection.pause(for: length) { note("paused \(node) (process \($0))") }
-      return try finish(printing: hasContinued ? "\(node) continues\n" : "\(node) has ended during its pause\n")
-    }
+    if failure.step > 0 { waitForTopology(in: directory) }
+    let targets = try findNodes(in: directory)
+    if failure.step > 0 { try wait(for: failure.step) }
+    let injections = try targets.map { try Injection(of: failure, into: $0, in: directory) }
+    for injection in injections { try injection.begin() }
+    let lines = try zip(targets, injections).map { "\($0): injected \(failure) (process \(try $1.awaitProcess()))\n" }
+    return try finish(printing: lines.joined())
   }
 
-  private func pauseLength() throws -> Duration {
-    guard action == .pause else {
-      try require(duration == nil, "only pause takes a duration")
-      return .zero
-    }
-    let text = try unwrap(duration, "pause needs a duration, as in: pause 10s")
-    let number = text.prefix { $0.isNumber || $0 == "." }
-    let units: [Substring: Double] = ["ms": 0.001, "": 1, "s": 1, "m": 60, "min": 60, "h": 3_600]
-    guard let count = Double(number), let unit = units[text.dropFirst(number.count)], 0.001...1e6 ~= count * unit else {
-      throw UsageFailure(description: "pause \(text.shown()): must be a duration from 1ms to 277h, such as 10s or 5min")
-    }
-    return .seconds(count * unit)
-  }
-
-  /// Nodes that were started by hand have no topology in their run directory.
-  private func findNode(in directory: RunDirectory) throws -> NodeID {
+  /// Nodes that were started by hand have no topology in their run directory, and so no sites.
+  private func findNodes(in directory: RunDirectory) throws -> [NodeID] {
     let present = directory.presentNodes
     try require(!present.isEmpty, "\(run.run) is not a run directory: it has no nodes")
-    if let id = NodeID(node), present.contains(id) { return id }
-    throw UsageFailure(description: "there is no node '\(node.shown())' in \(run.run); it has \(nodeRanges(present))")
+    let named = NodeID.all(called: nodes) ?? (try? directory.readTopology())?.sites.first { $0.name == nodes }?.nodes
+    if let named, [named.first, named.last].allSatisfy({ $0.map(present.contains) == true }) {
+      return named.filter(present.contains)
+    }
+    throw UsageFailure(description: "there is no node '\(nodes.shown())' in \(run.run); it has \(nodeRanges(present))")
   }
 
   private func waitForTopology(in directory: RunDirectory) {
@@ -96,8 +80,8 @@ struct InjectCommand: Command {
 
   private func wait(for step: Int) throws {
     let (directory, topology) = try run.read()
-    let last = topology.training.steps - 1
-    try require(step >= 1 && step <= last, "--at-step must be from 1 to \(last), not \(step)")
+    let steps = topology.training.steps
+    try require(step <= steps, "'step' is \(step), but the run has only \(steps) steps")
     var history = RunHistory(of: topology, in: directory).updated()
     var hasRun = false
     while history.summary == nil {

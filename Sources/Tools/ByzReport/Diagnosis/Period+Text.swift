@@ -38,12 +38,12 @@ extension Period {
     if state == .unknown { return isIncident ? "its records do not arrive here" : nil }
     // The quotes keep a node from passing its words off as ours.
     let report = shortError.map { "\"\($0.replacing("\"", with: "'"))\"" }
+    if let fault, report == nil { return fault.sanitized(atMost: 200) }
     switch (exit?.sanitized(atMost: 80), report) {
     case (let exit?, let report?): return "its process \(exit), and reports \(report)"
     case (let exit?, nil): return "its process \(exit)"
     case (nil, let report?): return state == .restarting ? "its program failed with \(report)" : "it reports \(report)"
-    case (nil, nil) where state == .down:
-      return isInjected ? "its process was killed" : "its process has ended, and no record says why"
+    case (nil, nil) where state == .down: return "its process has ended, and no record says why"
     case (nil, nil): return nil
     }
   }
@@ -79,7 +79,7 @@ struct IncidentGroup {
 
   /// - Parameter ignoringTime: whether the sentences will not say when the incidents began.
   static func groups(of incidents: [Period], ignoringTime: Bool = false) -> [IncidentGroup] {
-    let byNode = incidents.grouped { [$0.node.description, $0.state.rawValue] }
+    let byNode = incidents.grouped { [$0.node.description, $0.state.rawValue, $0.fault ?? ""] }
     var groups: [IncidentGroup] = []
     for incident in byNode.filter({ $0.count < minRepeats }).joined().sorted(by: { $0.start < $1.start }) {
       if let index = groups.lastIndex(where: { $0.isAlike(incident, ignoringTime: ignoringTime) }) {
@@ -101,7 +101,7 @@ struct IncidentGroup {
     // The nodes on a full disk notice that one after the other.
     let needsTime = first.state == .computing || !(ignoringTime || (first.state == .unableToWrite && first.isOpen))
     return (isSimultaneous || !needsTime)
-      && (other.state, other.isOpen, other.isInjected) == (first.state, first.isOpen, first.isInjected)
+      && (other.state, other.isOpen, other.fault) == (first.state, first.isOpen, first.fault)
       && (other.exit, other.shortError, other.link) == (first.exit, first.shortError, first.link)
       && (other.state != .waiting || other.peers == first.peers) && !incidents.contains { $0.node == other.node }
   }
@@ -125,13 +125,21 @@ struct IncidentGroup {
   }
 }
 
-/// For example `0.4 s`, `45 s`, `12 min` or `3.2 h`.
+/// For example `5 ms`, `0.4 s`, `45 s`, `12 min` or `3.2 h`.
 func durationText(_ seconds: Double) -> String {
   switch seconds {
   case 7_200...: String(format: "%.1f h", min(seconds, 1e12) / 3_600)
   case 180...: String(format: "%.0f min", seconds / 60)
   case 3...: String(format: "%.0f s", seconds)
+  case 0.0005..<0.0995: String(format: "%.0f ms", 1000 * seconds)
   default: String(format: "%.1f s", max(0, seconds))
+  }
+}
+
+extension RunSummary {
+  /// When something happened in this run: the time of day, or the virtual time of a simulation.
+  func clockText(_ seconds: Double) -> String {
+    traceDigest == nil ? ByzReport.clockText(seconds) : String(format: "%.3f s", seconds)
   }
 }
 

@@ -35,7 +35,7 @@ package struct RunStatus: Encodable {
   /// Nil unless the nodes are a site's, and run.
   let links: LinkTable?
 
-  private static let maxIncidentLines = 10
+  static let maxIncidentLines = 10
 
   package init(of run: RunHistory) { self.init(of: run, run.diagnosis()) }
 
@@ -108,7 +108,7 @@ extension RunStatus.Node {
     }
     let isBetweenProcesses = period.exit != nil && status.heartbeat?.time ?? 0 < period.start
     process = state.hasEnded || isBetweenProcesses ? nil : status.heartbeat?.process
-    seconds = [.computing, .waiting, .paused, .unreachable].contains(state) ? period.seconds : nil
+    seconds = [.computing, .waiting, .paused, .unreachable, .cutOff].contains(state) ? period.seconds : nil
     isInjected = period.isInjected
     cause = period.cause
     waitsFor = state == .waiting && namesPeers ? period.peers : []
@@ -130,7 +130,7 @@ extension [Period] {
   /// A heading and a line for each group of these past incidents; nothing if there are none.
   ///
   /// Of too many, the first of each node is shown: later ones often follow from it, and one node cannot fill the list.
-  func lines(under heading: String, atMost maxCount: Int) -> [String] {
+  func lines(under heading: String, atMost maxCount: Int, clock: (Double) -> String = { clockText($0) }) -> [String] {
     let groups = IncidentGroup.groups(of: self)
     if groups.isEmpty { return [] }
     var named: Set<NodeID> = []
@@ -138,7 +138,7 @@ extension [Period] {
     let byPriority = firsts + Set(groups.indices).subtracting(firsts).sorted()
     let shown = byPriority.prefix(maxCount).sorted().map { groups[$0] }
     let rest = byPriority.dropFirst(maxCount).flatMap { groups[$0].nodes }
-    return ["\(heading):"] + shown.map { "  \(clockText($0.first.start)) \($0.sentence(isLive: false))" }
+    return ["\(heading):"] + shown.map { "  \(clock($0.first.start)) \($0.sentence(isLive: false))" }
       + (rest.isEmpty ? [] : ["  and more of \(nodeRanges(rest)): see \(executableName) report"])
   }
 }

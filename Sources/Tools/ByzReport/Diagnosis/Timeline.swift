@@ -6,6 +6,7 @@ import ByzText
 struct Timeline {
   private let diagnosis: Diagnosis
   private let isLive: Bool
+  private let isSimulated: Bool
   private let groups: [IncidentGroup]
   private let nodes: [NodeID]
   private let axis: Axis
@@ -32,18 +33,20 @@ struct Timeline {
     nodes = Set(diagnosis.incidents.map(\.node)).sorted()
     labels = NodeLabels(run.topology)
     left = max(90, labels.width(of: nodes))
-    let seconds = max(1, diagnosis.times.upperBound - diagnosis.times.lowerBound)
+    isSimulated = run.summary?.traceDigest != nil
+    let seconds = max(isSimulated ? 0.001 : 1, diagnosis.times.upperBound - diagnosis.times.lowerBound)
     unit = seconds > 18_000 ? (3_600, "hours") : seconds > 600 ? (60, "minutes") : (1, "seconds")
     let length = seconds / unit.seconds
     let start = clockText(diagnosis.times.lowerBound, format: "%Y-%m-%d %H:%M:%S %Z")
-    axis = Axis("\(unit.name) since the start at \(start)", for: [0, length], within: 0...length)
+    let title = isSimulated ? "\(unit.name) of virtual time" : "\(unit.name) since the start at \(start)"
+    axis = Axis(title, for: [0, length], within: 0...length)
   }
 
   var markup: Markup {
     let rows = groups.prefix(Self.maxTableRows).enumerated().map { index, group -> Markup in
       let start = group.first.start
       return """
-        <tr><th scope="row">\(index + 1)</th><td>\(clockText(start))</td>\
+        <tr><th scope="row">\(index + 1)</th><td>\(isSimulated ? "virtual" : clockText(start))</td>\
         <td class="name">\(durationText(start - diagnosis.times.lowerBound))</td>\
         <td>\(group.sentence(isLive: isLive).asSentence)</td></tr>
 
@@ -178,9 +181,9 @@ extension NodeState {
     case .paused: .blue
     case .restarting, .starting: .orange
     case .computing: .green
-    case .unreachable: .purple
+    case .unreachable, .cutOff: .purple
     case .down: .red
-    case .unableToWrite: .yellow
+    case .unableToWrite, .degraded: .yellow
     case .waiting: .grey
     case .training, .finishing, .finished, .stopped, .unknown: .ink
     }

@@ -65,7 +65,7 @@ enum RunView {
     }
     func row(_ node: NodeID, _ metric: String?, _ rest: String?) -> String {
       let word = state(node)
-      let colour = run.topology.faults[node] != nil ? Colour.red : word != nil ? .yellow : .plain
+      let colour = !run.topology.isHonest(node) ? Colour.red : word != nil ? .yellow : .plain
       return line("\(node)", "\(run.step(of: node))", metric ?? "", [rest, word], colour)
     }
     let servers = quorums.serverIDs.filter(run.nodes.keys.contains).map { node in

@@ -78,7 +78,7 @@ extension RunSummary {
     // A rule in Python does not say which workers it has used.
     if attackers.isEmpty || topology.protocolConfiguration.hasCustomRule { return nil }
     let names = "the attacker\(attackers.count == 1 ? "" : "s") \(nodeRanges(attackers))"
-    guard topology.tolerance(of: topology.faults.keys).mayLie else {
+    guard topology.tolerance(of: topology.attackers).mayLie else {
       return "the rule accepted \(names); in this run, nothing is proven to limit the harm"
     }
     // A rule such as the median takes a part of every momentum.
@@ -209,7 +209,7 @@ extension RunSummary {
       }
       return incident
     }
-    return shown.lines(under: "incidents", atMost: Self.maxEntries)
+    return shown.lines(under: "incidents", atMost: RunStatus.maxIncidentLines, clock: clockText)
       + (foreign.isEmpty ? [] : ["  \(caveat(aboutUnrecorded: foreign))"])
   }
 
