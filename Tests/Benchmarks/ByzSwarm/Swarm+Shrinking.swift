@@ -1,6 +1,7 @@
 import ByzAdversary
 import ByzProtocol
 import ByzSimulation
+import ByzText
 import ByzTopology
 
 extension Swarm {
@@ -50,7 +51,21 @@ extension Topology {
   fileprivate var reductions: [Topology] {
     let calmer = schedule.reductions.map { schedule in with { $0.schedule = schedule } }
     let moreHonest = faults.keys.sorted().map { node in with { $0.faults[node] = nil } }
-    return shorter + calmer + moreHonest + smaller
+    return shorter + calmer + moreHonest + withFewerFailures + smaller
+  }
+
+  /// One failure fewer at a node that has several faults.
+  private var withFewerFailures: [Topology] {
+    var found: [Topology] = []
+    for node in faults.keys.sorted() {
+      guard let parts = faults[node]?.parts, parts.count > 1 else { continue }
+      for index in parts.indices where InjectedFailure(parts[index]) != nil {
+        var rest = parts
+        rest.remove(at: index)
+        found.append(with { $0.faults[node] = FaultSpecification(rest) })
+      }
+    }
+    return found
   }
 
   private var shorter: [Topology] {
@@ -70,18 +85,30 @@ extension Topology {
       .map { quorums in with { $0.quorums = quorums } }
   }
 
-  /// Without references to missing nodes, and without faults beyond the declared number.
+  /// Without references to missing nodes, faults beyond the last step, or more faulty nodes than are declared.
   fileprivate var trimmed: Topology {
     var copy = self
     copy.training.evaluateEvery = training.steps
     copy.nodes = nodes.filter { quorums.contains($0.key) }
     copy.schedule = schedule.among(quorums)
-    copy.faults = faults.filter { quorums.contains($0.key) }
+    copy.faults = faults.filter { quorums.contains($0.key) }.mapValues { $0.beginning(by: training.steps) }
     for (role, group) in [(Role.server, quorums.servers), (.worker, quorums.workers)] {
-      let faulty = copy.faults.keys.filter { $0.role == role }.sorted()
+      let faulty = copy.faults.keys.filter { $0.role == role && countsAsFaulty($0) }.sorted()
       for node in faulty.dropFirst(group.byzantine) { copy.faults[node] = nil }
     }
     return copy
+  }
+}
+
+extension FaultSpecification {
+  /// With each part that would begin after `lastStep` moved to that step.
+  fileprivate func beginning(by lastStep: Int) -> FaultSpecification {
+    let moved = parts.map { part -> Specification in
+      var parameters = part.parameters
+      for name in ["step", "from"] { parameters[name] = part.parameters[name].map { min($0, Double(lastStep)) } }
+      return Specification(name: part.name, parameters: parameters)
+    }
+    return FaultSpecification(moved)
   }
 }
 

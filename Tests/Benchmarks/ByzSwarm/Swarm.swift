@@ -26,7 +26,8 @@ package enum Swarm {
       // Signed models can be forwarded, so that servers can always catch up.
       if topology.areVectorsSigned { return false }
       let servers = topology.quorums.servers
-      let faulty = Array(topology.faults.keys) + topology.schedule.restarts.filter { !$0.hasDisk }.map(\.node)
+      let forgetful = topology.schedule.restarts.filter { !$0.hasDisk }.map(\.node)
+      let faulty = topology.quorums.nodeIDs.filter(topology.countsAsFaulty) + forgetful
       let isPossible = faulty.contains { $0.role == .server } || !topology.quorums.canCatchUp
       return servers.quorum < 3 * servers.byzantine + 1 && isPossible
         && violations.allSatisfy { $0.invariant == .liveness }
@@ -37,7 +38,7 @@ package enum Swarm {
   private static let repeatedScenarios: UInt64 = 50
 
   package enum Kind: String, CaseIterable, Encodable, Sendable {
-    /// Seven of ten scenarios are `agreed`, and one is of each other kind.
+    /// Seven of ten scenarios are `agreed`, and one each is `paper`, `synchronous` and `hostile`.
     case mixed
     /// The two protocols of the paper.
     case paper, synchronous
@@ -47,6 +48,8 @@ package enum Swarm {
     case hostile
     /// Four sites with the settings of `byzsgd init`. One is hostile, and another reboots around the last step.
     case sites
+    /// A scenario of any protocol in which nodes fail at certain steps, as with `--fault`.
+    case failures
 
     /// The command that runs one scenario of this kind.
     func command(seed: UInt64, steps: Int?, servers: Int? = nil) -> String {
@@ -66,6 +69,7 @@ package enum Swarm {
     case .synchronous: return synchronousScenario(seed: seed, steps: steps)
     case .agreed: return agreeingScenario(seed: seed, steps: steps, servers: servers, precisions: precisions)
     case .sites: return sitesScenario(seed: seed, steps: steps)
+    case .failures: return failuresScenario(seed: seed, steps: steps ?? draw.length(), precisions: precisions)
     case .paper: return scenario(seed: seed, steps: steps)
     case .hostile:
       var topology = scenario(seed: seed, steps: steps ?? draw.length(), isAgreed: true, servers: servers)

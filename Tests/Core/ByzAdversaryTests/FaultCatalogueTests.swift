@@ -6,10 +6,7 @@ import Testing
 @Suite struct FaultCatalogueTests {
   /// The fault with only its required parameters.
   private func smallest(_ description: FaultDescription) -> FaultSpecification {
-    // The second one must be above the first.
-    let required = description.parameters.filter(\.isRequired).enumerated().map {
-      ($1.name, $1.range.lowerBound + Double($0))
-    }
+    let required = description.parameters.filter(\.isRequired).map { ($0.name, $0.range.lowerBound) }
     return FaultSpecification(name: description.name, parameters: Dictionary(uniqueKeysWithValues: required))
   }
 
@@ -68,11 +65,18 @@ import Testing
     #expect(Self.names(.worker).contains("fall-of-empires") && !Self.names(.server).contains("fall-of-empires"))
     for name in ["drift", "before-gather", "unfair"] {
       #expect(FaultCatalogue.named(name)?.roles == [.server], "\(name)")
-      #expect(FaultPlan([.server(0): FaultSpecification(name: name)]).isAccomplice(.server(0)), "\(name)")
     }
-    // Slow nodes do not collude.
     #expect(FaultCatalogue.named("dawdle")?.roles == Role.allCases)
-    #expect(!FaultPlan([.server(0): FaultSpecification(name: "dawdle")]).isAccomplice(.server(0)))
+  }
+
+  @Test func onlyAttackersAreAccomplices() {
+    let failures = InjectedFailure.Kind.allCases.map(\.rawValue)
+    #expect(Set(failures).isSubset(of: FaultCatalogue.all.map(\.name)))
+    #expect(Set(failures).isDisjoint(with: ["corrupt", "flood", "greedy", "dawdle"]))
+    for description in FaultCatalogue.all {
+      let plan = FaultPlan([.server(0): smallest(description)])
+      #expect(plan.faults.isEmpty == failures.contains(description.name), "\(description.name)")
+    }
   }
 
   private static let mistakes: [(String, NodeID, [String: Double], String)] = [
@@ -92,7 +96,7 @@ import Testing
     ),
     ("zero", .worker(0), ["from": 20, "until": 20], "'until' of 'zero' must be above 'from', which is 20"),
     ("zero", .worker(0), ["until": 0], "'until' of 'zero' must be above 'from', which is 0"),
-    ("hang", .worker(0), ["step": 5, "end": 5], "'end' of 'hang' must be above 'step', which is 5"),
+    ("hang", .worker(0), ["step": 5], "there is no fault 'hang'; write pause:step=STEP,ms=MILLISECONDS"),
     ("anti-cge", .server(2), [:], "'anti-cge' is not for servers; byzsgd faults lists the faults"),
     ("two-faced", .worker(2), [:], "'two-faced' is not for workers; byzsgd faults lists the faults"),
     ("drift", .worker(2), [:], "'drift' is not for workers; byzsgd faults lists the faults"),
@@ -121,8 +125,8 @@ import Testing
       "'epsilon' of 'fall-of-empires' conflicts with search=1, which chooses it; remove one of them"
     ),
     (
-      "crash", .worker(0), [:],
-      "'crash' needs 'step', the step of the first vector that is not sent, as in 'crash:step=10'"
+      "buried-equivocation", .worker(0), [:],
+      "'buried-equivocation' needs 'step', the step at which it equivocates, as in 'buried-equivocation:step=10'"
     ),
     ("crash", .server(0), ["from": 1], "'crash' has no parameter 'from'; it has step"),
     ("crash", .server(0), ["step": -1], "'step' of 'crash' must be from 0 to 1000000000, not -1"),
@@ -143,7 +147,7 @@ import Testing
 
   @Test func validFaultsAreAccepted() {
     for (name, parameters) in [
-      ("crash", ["step": 0]), ("crash", ["step": 1_000_000_000]), ("reversed", ["scale": 0.25]),
+      ("crash", [:]), ("crash", ["step": 1_000_000_000]), ("reversed", ["scale": 0.25]),
       ("little-is-enough", ["z": -2.5]), ("little-is-enough", ["batches": 2, "z": 0]),
     ] as [(String, [String: Double])] {
       let fault = FaultSpecification(name: name, parameters: parameters)

@@ -1,4 +1,3 @@
-import ByzAggregation
 import ByzNumerics
 import ByzProtocol
 import Testing
@@ -55,53 +54,6 @@ import Testing
     #expect(abs(garbled(requests).count - 200) < 50)
     for damages in garbled(vectors) + garbled(requests) {
       #expect(damages.count == 2 && damages.allSatisfy { (0..<64).contains($0.byte) && $0.bits != 0 })
-    }
-  }
-
-  @Test func partitionCutsOffAllButItsGroupForAWhile() {
-    let group = FaultSpecification(name: "partition", parameters: ["step": 2, "ms": 300])
-    let other = FaultSpecification(name: "partition", parameters: ["step": 2, "ms": 300, "group": 2])
-    let configuration = ProtocolConfiguration(
-      quorums: Quorums(servers: (3, 1), workers: (4, 1)),
-      training: TrainingParameters(steps: 9, gatherEvery: 3, learningRate: LearningRate(initial: 1), momentum: nil),
-      settings: ProtocolSettings(), rule: MinimumDiameterAveraging(), dimension: 1)
-    let all: [NodeID] = [.server(0), .server(2), .worker(0), .worker(1), .worker(3)]
-    func vector(_ step: Int, to receivers: [NodeID]) -> Action {
-      .send(.vector(.model, step: step, Vector([1])), to: receivers)
-    }
-    var machine = FaultCatalogue.machine(
-      Echo(
-        id: .server(1),
-        script: [[vector(1, to: all)], [vector(2, to: all)], [vector(3, to: all)], [vector(4, to: all)]]),
-      playing: group, in: configuration, seed: 1,
-      faultPlan: FaultPlan([.server(1): group, .worker(3): group, .worker(1): other]))
-    func turn() -> [String] { texts(machine.handle(.timer(.ending))) }
-    let message = Event.received(.done([]), from: .worker(0))
-    #expect(turn() == texts([vector(1, to: all)]))
-    #expect(machine.handle(message).count == 1)
-    #expect(turn() == texts([.schedule(.fault(0), afterMilliseconds: 300), vector(2, to: [.worker(3)])]))
-    // Messages and reconnections from outside the group are lost.
-    #expect(machine.handle(message).isEmpty)
-    #expect(machine.handle(.reconnected(.server(0))).isEmpty)
-    #expect(machine.handle(.received(.done([]), from: .worker(3))).count == 1)
-    #expect(turn() == texts([vector(3, to: [.worker(3)])]))
-    let back: [NodeID] = [.server(0), .server(2), .worker(0), .worker(1), .worker(2)]
-    #expect(texts(machine.handle(.timer(.fault(0)))) == texts(back.map { .reject(from: $0, .late) }))
-    #expect(machine.handle(message).count == 1)
-    #expect(turn() == texts([vector(4, to: all)]))
-  }
-}
-
-/// A machine that follows its script at timers, and reports the sender of every other event.
-private struct Echo: ScriptedMachine {
-  let id: NodeID
-  var script: [[Action]]
-
-  mutating func handle(_ event: Event, at time: Duration) -> [Action] {
-    switch event {
-    case .timer: script.isEmpty ? [] : script.removeFirst()
-    case .received(_, let peer, _), .reconnected(let peer): [.reject(from: peer, .late)]
-    default: []
     }
   }
 }

@@ -38,16 +38,15 @@ import Testing
   @Test(arguments: [
     "reversed", "sign-flip", "random", "zero", "nan", "infinite", "huge-norm", "bias", "partial-drop", "stale",
     "frozen",
-    "equivocation", "split", "crash", "little-is-enough",
+    "equivocation", "split", "little-is-enough",
   ])
   func actionsWithoutVectorsStayUnchanged(name: String) {
-    let parameters: [String: Double] = name == "crash" ? ["step": 0] : [:]
     // `little-is-enough` requests additional gradients, which its own tests check.
     let actions = otherActions.filter {
       guard case .computeGradient(_, draw: 0, _, _, _) = $0 else { return true }
       return name != "little-is-enough"
     }
-    let done = play(FaultSpecification(name: name, parameters: parameters), on: .worker(1), instead: actions)
+    let done = play(FaultSpecification(name: name), on: .worker(1), instead: actions)
     #expect(texts(done) == texts(actions))
   }
 
@@ -110,25 +109,5 @@ import Testing
     #expect(Set(noises).count == noises.count)
     // No coordinate is the same.
     for index in 0..<3 { #expect(Set(noises.map { $0[index] }).count == noises.count) }
-  }
-}
-
-@Suite struct CrashTests {
-  private func crash(at step: Int, sending kind: VectorKind, of sentStep: Int) -> [String] {
-    let message = Action.send(.vector(kind, step: sentStep, Vector([1, 2])), to: [.server(0)])
-    let crash = FaultSpecification(name: "crash", parameters: ["step": Double(step)])
-    return texts(play(crash, on: kind.sender == .server ? .server(0) : .worker(0), instead: [message]))
-  }
-
-  @Test(arguments: VectorKind.allCases) func isHonestUntilItCrashes(kind: VectorKind) {
-    for step in [0, 1, 5] {
-      for sentStep in 0..<step {
-        let honest = "\(Action.send(.vector(kind, step: sentStep, Vector([1, 2])), to: [.server(0)]))"
-        #expect(crash(at: step, sending: kind, of: sentStep) == [honest])
-      }
-      #expect(crash(at: step, sending: kind, of: step) == ["crash"])
-      // A node that catches up may skip the step.
-      #expect(crash(at: step, sending: kind, of: step + 3) == ["crash"])
-    }
   }
 }

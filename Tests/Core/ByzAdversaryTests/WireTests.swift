@@ -165,15 +165,4 @@ import Testing
         == texts([.send(.request(.model, step: 0), to: [.server(0)]), .send(.request(.momentum, step: 0), to: workers)])
     )
   }
-
-  @Test func dropAndDuplicateTakeTheirShare() {
-    let actions = (0..<200).map { sending(.model, $0, [1]) }
-    let dropped = outcome([fault("drop", ["share": 0.25])], of: actions).flatMap(ByzAdversaryTests.sent)
-    #expect(abs(dropped.count - 600) < 60 && dropped.allSatisfy { $0.receivers.count == 1 })
-    let doubled = outcome([fault("duplicate", ["share": 0.25])], of: actions).flatMap(ByzAdversaryTests.sent)
-    #expect(abs(doubled.count - 1000) < 60)
-    let times = Dictionary(grouping: doubled) { "\($0.step) \($0.receivers)" }.mapValues(\.count)
-    #expect(times.count == 800 && Set(times.values) == [1, 2])
-    #expect(outcome([fault("drop", ["share": 0])], of: actions).flatMap(ByzAdversaryTests.sent).count == 800)
-  }
 }

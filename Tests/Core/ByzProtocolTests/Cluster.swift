@@ -172,7 +172,7 @@ extension Cluster {
       nodes[id]?.session.enter(generation: generation)
       nodes[id]?.computing = nil
       return .restored(save(checkpoints, of: id))
-    case .finish, .diverge, .crash:
+    case .finish, .diverge:
       crash(id)
       nodes[id]?.status = Transcript.describe(action)
     case .schedule, .report, .notify, .warn, .reject, .forward, .persistSigningLimit, .persistStatement, .convict,

@@ -321,7 +321,6 @@ extension Transcript {
     case .reject(let sender, let reason): "reject \(sender): \(reason)"
     case .diverge(let step): "diverge at \(step)"
     case .finish: "finish"
-    case .crash: "crash"
     case .leak(let message, let sender): "leak \(describe(message)) of \(sender)"
     case .garble(let message, let receivers, _): "garble \(describe(message)) to \(list(receivers))"
     }

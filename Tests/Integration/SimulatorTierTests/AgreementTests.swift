@@ -111,7 +111,7 @@ import Testing
   /// The server claims a restart, and disputes a step and its gather, for which honest servers then wait long.
   @Test func aDisputeForcesNoGeneration() throws {
     let outcome = try Self.run(
-      workers: "silent:from=19,until=20", server: "complain + slow:ms=200000,from=18,until=20", agreeing: true,
+      workers: "silent:from=19,until=20", server: "complain + slow:step=18,ms=200000,for_ms=100000", agreeing: true,
       "simulation.gradient_ms=10000", "training.steps=25")
     #expect(outcome.violations.isEmpty)
   }

@@ -62,7 +62,7 @@ import Testing
       lost: [.server(0), .server(2), .worker(3)], isEarly: true),
     Case(
       testDescription: "a faulty node that is gone counts like any other",
-      nodeOutcomes: [.server(4): .lost(nil), .server(0): .lost(nil)], faults: "{server-4: 'crash:step=1'}",
+      nodeOutcomes: [.server(4): .lost(nil), .server(0): .lost(nil)], faults: "{server-4: silent}",
       outcome: .failed,
       reasons: ["lost server-0, server-4: \(servers)"], lost: [.server(0), .server(4)], isEarly: true),
     Case(

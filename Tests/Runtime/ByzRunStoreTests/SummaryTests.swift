@@ -322,6 +322,22 @@ import Testing
     #expect(run.outcome == .failed && run.steps == 2 && run.lost.count == 9)
   }
 
+  @Test func aFailureThatNeverHappenedIsAWarning() throws {
+    let topology = try Topology(yaml: shortRun().yaml, file: "test.yaml", faults: ["worker-0-2=pause:step=2"])
+    try directory.makeDirectories(for: topology)
+    directory.record(StatusEvent(.injected, at: 100, failure: topology.failures[0]), of: .worker(1))
+    let warnings = build(topology, in: directory, launchedAt: 0).warnings.filter { $0.contains("never happened") }
+    #expect(warnings == ["the failure pause:step=2 never happened to worker-0, worker-2"])
+  }
+
+  @Test(arguments: [(NodeID.worker(0), true), (NodeID.worker(3), false), (NodeID.server(0), false)])
+  func aLostNodeBesideAnAttackerOfItsRoleIsAWarning(lost: NodeID, warns: Bool) throws {
+    let topology = try Topology(yaml: shortRun().yaml, file: "test.yaml", faults: ["worker-3=reversed"])
+    try directory.makeDirectories(for: topology)
+    let warnings = build(topology, in: directory, launchedAt: 0, lost: [lost]).warnings
+    #expect(warnings.count { $0.contains("exceeds the bounds") } == (warns ? 1 : 0))
+  }
+
   /// Only those of honest workers.
   @Test func lostGradientsAreCounted() throws {
     let topology = try Topology(

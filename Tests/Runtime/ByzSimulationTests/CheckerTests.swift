@@ -377,7 +377,7 @@ func workers(_ indices: Int...) -> [NodeID] { indices.map(NodeID.worker) }
 
 @Suite struct SurvivalInvariantTests {
   @Test(
-    arguments: [(.diverge(step: 3), [.survival]), (.crash, [.survival]), (.finish, [])]
+    arguments: [(.diverge(step: 3), [.survival]), (.finish, [])]
       as [(Action, [Violation.Invariant])])
   func honestNodesStay(action: Action, expected: [Violation.Invariant]) {
     var run = CheckedRun(faulty: [.server(4)])

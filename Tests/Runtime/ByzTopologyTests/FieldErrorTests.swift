@@ -242,8 +242,8 @@ struct Mistake: CustomTestStringConvertible {
       20, "  server-4: reversed:speed=1",
       "faults.server-4: 'reversed' has no parameter 'speed'; it has scale, from, until"),
     Mistake(
-      20, "  server-4: crash",
-      "faults.server-4: 'crash' needs 'step', the step of the first vector that is not sent, as in 'crash:step=10'"),
+      20, "  server-4: crash:step=501",
+      "faults.server-4: 'step' of 'crash' is 501, but the run has only 500 steps"),
   ])
   func message(_ mistake: Mistake) {
     #expect(Examples.problems(line: mistake.line, mistake.text) == ["mnist.yaml:\(mistake.line): \(mistake.message)"])
@@ -309,16 +309,13 @@ struct Mistake: CustomTestStringConvertible {
 
   @Test func everyIndependentProblemIsReported() {
     let text = Examples.documented.replacing("steps: 500", with: "steps: x").replacing("seed: 1", with: "seeds: 1")
-      .replacing("worker-6", with: "worker-x")
+      .replacing("little-is-enough", with: "revresed")
     #expect(
       Examples.problems(text, set: ["training.batch=0"]) == [
         "mnist.yaml:2: seeds: unknown key; did you mean 'seed'?",
         "mnist.yaml:7: training.steps: must be an integer from 1 to 1000000000, not 'x'",
         "--set training.batch=0: training.batch: must be an integer from 1 to 1000000, not '0'",
-        """
-        mnist.yaml:22: faults.worker-x: 'worker-x' is not the name of a node, such as server-0 or worker-0, or of \
-        several, such as worker-5-9
-        """,
+        "mnist.yaml:22: faults.worker-6: there is no fault 'revresed'; did you mean 'reversed'?",
       ])
   }
 

@@ -196,10 +196,10 @@ import Testing
   }
 
   @Test(arguments: [
-    ("faults: {server-0: reversed}", "1 server has a fault but servers.byzantine is 0"),
+    ("faults: {server-0: reversed}", "1 server attacks, but servers.byzantine is 0"),
     (
       "faults: {worker-0: sign-flip, worker-2: random}",
-      "2 workers have faults but workers.byzantine is 0"
+      "2 workers attack, but workers.byzantine is 0"
     ),
     ("", "one server with f_ps = 0 is a trusted server"),
     ("training: {aggregation: average}", "aggregation average tolerates no Byzantine worker"),

@@ -173,6 +173,20 @@ import Testing
     #expect(try result(of: watch, in: topology)?.outcome == .completed)
   }
 
+  @Test func aNodeWithAnInjectedRestartIsWaitedFor() throws {
+    let topology = try topology(faults: "{server-4: 'restart:step=3'}")
+    var watch = RunWatch(of: topology, in: directory)
+    var exits = try end(servers.prefix(4) + workers, .completed, in: topology)
+    try directory.makeDirectory(of: .server(4))
+    directory.record(StatusEvent(.injected, failure: topology.failures[0]), of: .server(4))
+    exits[.server(4)] = .returning(.signalled(9))
+    _ = watch.note(exits, at: 3, now: start)
+    #expect(watch.stage != .over)
+    exits.merge(try end([.server(4)], .completed, in: topology)) { $1 }
+    _ = watch.note(exits, at: 3, now: later(1_000))
+    #expect(try result(of: watch, in: topology)?.lost == [])
+  }
+
   /// Nodes that serve only one that has crashed would not end by themselves.
   @Test(arguments: [(true, RunWatch.Stage.over), (false, .training)])
   func nodesGetAMomentToEndUnlessOneIsGone(hasCrashed: Bool, stage: RunWatch.Stage) throws {

@@ -275,6 +275,7 @@ import Testing
 
   @Test(arguments: [
     ("faults: {worker-1: reversed}", "worker-1 would attack"), ("security: none", "links are not protected"),
+    ("faults: {worker-1: restart}", "worker-1 would attack or fail on purpose"),
   ])
   func dangerousTermsGetNoValue(field: String, problem: String) throws {
     try exchangeKeys()

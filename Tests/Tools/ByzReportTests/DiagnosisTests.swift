@@ -1,5 +1,7 @@
+import ByzAdversary
 import ByzNumerics
 import ByzProtocol
+import ByzSystem
 import ByzTopology
 import Testing
 
@@ -48,10 +50,66 @@ import Testing
 
   @Test(arguments: [0, 3_600, -86_400.0]) mutating func aPauseExplainsASilenceWhateverTheClock(error: Double) {
     clockErrors = [.server(1): error, .worker(2): -error]
-    record(StatusEvent(.paused, at: 31, isInjected: true), StatusEvent(.continued, at: 59), of: [.server(1)])
+    let pause = InjectedFailure(.pause, ["ms": 28_000])
+    record(StatusEvent(.injected, at: 31, failure: pause), StatusEvent(.continued, at: 59), of: [.server(1)])
     silence([.server(1)], for: workers)
-    #expect(sentences() == ["server-1 was paused for 28 s (from step 31 to 59, injected)"])
+    #expect(sentences() == ["server-1 was paused for 28 s (from step 31 to 59, injected): pause:ms=28000"])
     #expect(diagnosis().clockOffsets[.server(1), default: 0] == error)
+  }
+
+  /// The launcher also reports what it sees of the process, and may do so late.
+  @Test(
+    arguments: [
+      ("crash", .down), ("restart:after_ms=1", .restarting), ("pause:ms=1", .paused), ("partition:ms=1", .cutOff),
+      ("slow:for_ms=1", .degraded), ("drop:for_ms=1", .degraded), ("duplicate", .degraded), ("reorder", .degraded),
+    ] as [(String, NodeState)])
+  mutating func eachFailureIsOneIncidentHoweverShort(text: String, state: NodeState) throws {
+    let failure = try InjectedFailure(argument: text)
+    let node: [NodeID] = [.worker(1)]
+    record(StatusEvent(.injected, at: 30, failure: failure), of: node)
+    switch failure.kind {
+    case .crash:
+      record(StatusEvent(.exited, at: 30.001, exit: .ended(.signalled(9))), of: node)
+    case .restart:
+      record(
+        StatusEvent(.exited, at: 30.001, exit: .returning(.signalled(9))), StatusEvent(.started, at: 30.002),
+        StatusEvent(.training, at: 30.003), of: node)
+    case .pause:
+      record(
+        StatusEvent(.paused, at: 30.001), StatusEvent(.continued, at: 30.002), StatusEvent(.paused, at: 30.1),
+        StatusEvent(.continued, at: 30.2), of: node)
+    default: break
+    }
+    let incidents = diagnosis().incidents
+    #expect(incidents.count == 1)
+    let incident = try #require(incidents.first)
+    #expect(incident.state == state)
+    #expect(incident.isInjected)
+    #expect(incident.fault == text)
+    #expect(incident.isOpen == (failure.milliseconds == nil))
+  }
+
+  @Test mutating func aCutExplainsItsSilence() {
+    record(StatusEvent(.injected, at: 30, failure: InjectedFailure(.partition, ["ms": 30_000])), of: [.worker(0)])
+    silence([.worker(0)], for: servers)
+    #expect(sentences() == ["worker-0 was cut off for 30 s (from step 30 to 60, injected): partition:ms=30000"])
+  }
+
+  @Test func anEventWithoutAValidFailureIsDropped() throws {
+    func reread(_ kind: StatusEvent.Kind, _ failure: InjectedFailure?) throws -> StatusEvent? {
+      let line = try JSON.line(of: StatusEvent(kind, at: 30, failure: failure))
+      return StatusEvent(line: Array(line.utf8))
+    }
+    let restart = InjectedFailure(.restart, ["after_ms": 5])
+    #expect(try reread(.injected, restart)?.failure == restart)
+    #expect(try reread(.injected, InjectedFailure(.restart, ["after_ms": 1e30])) == nil)
+    #expect(try reread(.injected, nil) == nil)
+    #expect(try reread(.paused, restart) == nil)
+  }
+
+  @Test func shortDurationsAreInMilliseconds() {
+    let texts = [0, 0.005, 0.4].map { durationText($0) }
+    #expect(texts == ["0.0 s", "5 ms", "0.4 s"])
   }
 
   @Test mutating func aProgramIsNamedBeforeThoseThatWaitForIt() {

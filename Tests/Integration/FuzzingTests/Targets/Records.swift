@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzMetrics
 import ByzProtocol
 import ByzReport
@@ -39,7 +40,8 @@ extension FuzzTarget {
       let heartbeat = Heartbeat(time: 90, step: 2, state: .waiting, since: 3, peers: [.worker(0)], stepSeconds: 1)
       let events = StatusEvent.Kind.allCases.enumerated().map { index, kind in
         StatusEvent(
-          kind, at: 7 * Double(index), peers: [.worker(0)], error: "full", exit: .returning(.exited(75)), isLate: true)
+          kind, at: 7 * Double(index), peers: [.worker(0)], error: "full", exit: .returning(.exited(75)), isLate: true,
+          failure: kind == .injected ? InjectedFailure(.partition, ["step": 2, "ms": 500]) : nil)
       }
       return [Array(try (JSON.line(of: heartbeat) + events.map(JSON.line).joined()).utf8)]
     }

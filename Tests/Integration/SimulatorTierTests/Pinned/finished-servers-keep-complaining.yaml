@@ -37,7 +37,7 @@ checkpoint:
   every: 10
   keep_best: 3
 faults:
-  worker-1: "complain + crash:step=6"
+  worker-1: complain
   worker-2: little-is-enough
 simulation:
   delay_ms: {from: 0.1, to: 4.0}

@@ -32,8 +32,8 @@ quorum:
 checkpoint:
   every: 10
 faults:
-  server-7: "partial:share=0.5,step=39"
-  worker-0: "partial:share=0.5,step=39"
+  server-7: "partial:share=1"
+  worker-0: "partial:share=1"
 simulation:
   delay_ms: {from: 0.1, to: 2.0}
   gradient_ms: 1.0
