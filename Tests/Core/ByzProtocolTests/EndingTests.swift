@@ -160,14 +160,22 @@ import Testing
     #expect(firstWords(of: actions).dropFirst() == ["persist result", "final model", "send done"])
   }
 
-  /// The model [8] is from a run with other settings.
-  @Test(arguments: [NodeID.server(0), .worker(0)], [7, 8] as [Float])
-  func aRestartedNodeWithItsResultOnlyServes(id: NodeID, saved: Float) {
-    var node = restarted(id, saved: saved, signing(persisted: signatures(of: 7, by: [1, 2, 3, 4])))
+  @Test(arguments: [NodeID.server(0), .worker(0)]) func aRestartedNodeWithItsResultOnlyServes(id: NodeID) {
+    var node = restarted(id, saved: 7, signing(persisted: signatures(of: 7, by: [1, 2, 3, 4])))
     let sent = firstWords(of: node.started).filter { $0.hasPrefix("send") }
-    #expect(saved == 7 ? sent == ["send done"] : sent.contains("send request") && !sent.contains("send done"))
+    #expect(sent == ["send done"])
     let reply = node.handle(.received(.request(.finalModel, step: 3), from: .server(1)))
-    #expect(reply == (saved == 7 ? ["send finalModel 3 [7.0] to server-1"] : []))
+    #expect(reply == ["send finalModel 3 [7.0] to server-1"])
+  }
+
+  /// The model [8] is from a run with other settings.
+  @Test(arguments: [NodeID.server(0), .worker(0)]) func aRestartedNodeWithAnotherModelHasNoResult(id: NodeID) {
+    var node = restarted(id, saved: 8, signing(persisted: signatures(of: 7, by: [1, 2, 3, 4])))
+    let sent = firstWords(of: node.started)
+    #expect(sent.contains("send request"))
+    #expect(!sent.contains("send done"))
+    let reply = node.handle(.received(.request(.finalModel, step: 3), from: .server(1)))
+    #expect(reply.isEmpty)
   }
 
   /// - Parameter reserved: the step from which the signing record permits signatures; nil if it is lost.

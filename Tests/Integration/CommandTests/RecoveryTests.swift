@@ -133,7 +133,9 @@ import Testing
     let file = directory["topology.yaml"]
     let model = directory["model.safetensors"]
     let exported = try Program.run("export", files.path, model, "--topology", file, "--site", "site-1")
-    #expect(try exported.status == 0 && Program.run("verify", model, file).status == 0, "\(exported)")
+    try #require(exported.status == 0, "\(exported)")
+    let verified = try Program.run("verify", model, file)
+    #expect(verified.status == 0, "\(verified)")
   }
 
   /// The others' votes have the checkpoints that they have saved while running, so no server goes back to step 0.

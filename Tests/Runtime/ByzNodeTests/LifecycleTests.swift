@@ -25,4 +25,13 @@ import Testing
     lifecycle.depart(.left, "its script has ended, too")
     #expect(lifecycle.conclusion?.outcome == .left)
   }
+
+  /// The machine's last action is the same as after a completed run.
+  @Test func aNodeWithoutACertificateExitsWithStatus8() {
+    var lifecycle = Lifecycle.running
+    lifecycle.depart(.uncertified, "too few servers have signed")
+    lifecycle.finish(.completed)
+    #expect(lifecycle.conclusion?.outcome == .uncertified)
+    #expect(lifecycle.exitStatus == 8)
+  }
 }

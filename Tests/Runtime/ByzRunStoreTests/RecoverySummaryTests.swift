@@ -72,4 +72,13 @@ import Testing
     try run(0, 5...6, in: other)
     #expect(!directory.hasCompleted(.server(0), in: topology))
   }
+
+  @Test func theSummaryWarnsOfAnotherCertifiedModel() throws {
+    let warning = OperatorWarning.otherCertificate(at: .server(1)).description
+    let record = try run(0, 0...9)
+    record.note(warnings: [warning])
+    _ = try record.finish(.completed, reason: nil, traffic: TrafficCounters())
+    let warnings = try directory.summarize(topology).warnings
+    #expect(warnings.contains { $0.hasSuffix("server-0: \(warning)") })
+  }
 }

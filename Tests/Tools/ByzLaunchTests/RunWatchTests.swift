@@ -1,3 +1,4 @@
+import ByzCrypto
 import ByzNumerics
 import ByzProtocol
 import ByzRunStore
@@ -350,5 +351,37 @@ import Testing
       try result(of: watch, in: topology)?.reasons.first?.hasPrefix(
         "lost server-2, server-3, server-4: a step needs 4 of 5 servers") == true
     )
+  }
+
+  /// A topology with keys, whose servers have all saved the final model, and have no signatures.
+  private func uncertifiedRun() throws -> Topology {
+    let keys = Dictionary(uniqueKeysWithValues: (servers + workers).map { ($0, SecretKey().publicKey) })
+    let topology = try topology().protected(by: keys)
+    for server in servers {
+      try directory.makeDirectory(of: server)
+      try directory.write(Checkpoint(step: 3, model: Vector([1, 2])), of: server, in: topology)
+    }
+    return topology
+  }
+
+  /// A certificate needs four of the five servers.
+  @Test func aRunWithTooFewSignersEndsAfterTheTimeout() throws {
+    let topology = try uncertifiedRun()
+    var watch = RunWatch(of: topology, in: directory)
+    let exits = try end([.server(3), .server(4)], .interrupted, in: topology)
+    _ = watch.note(exits, at: 3, now: start)
+    _ = watch.note(exits, at: 3, now: later(10_000))
+    #expect(watch.stage == .training)
+    _ = watch.note(exits, at: 3, now: later(longWait))
+    #expect(try result(of: watch, in: topology)?.outcome == .uncertified)
+  }
+
+  @Test func aRunWithEnoughSignersWaitsForItsCertificate() throws {
+    let topology = try uncertifiedRun()
+    var watch = RunWatch(of: topology, in: directory)
+    let exits = try end([.server(4)], .interrupted, in: topology)
+    _ = watch.note(exits, at: 3, now: start)
+    _ = watch.note(exits, at: 3, now: later(100 * longWait))
+    #expect(watch.stage == .training)
   }
 }
