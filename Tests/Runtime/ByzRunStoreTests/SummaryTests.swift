@@ -218,7 +218,7 @@ import Testing
           record.note(Evaluation(accuracy: accuracy, loss: 1), step: step)
         } else {
           let servers = (0..<(step / 2)).map { NodeID.server($0) }
-          record.note(.estimated(step: step - 1, loss: 1, contributors: servers))
+          for done in (step - 2)..<step { record.note(.estimated(step: done, loss: 1, contributors: servers)) }
         }
         var traffic = TrafficCounters()
         if node.role == .server { traffic.sent = ["model": .init(messages: step, bytes: 10 * step)] }

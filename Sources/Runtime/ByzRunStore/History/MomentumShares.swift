@@ -68,17 +68,40 @@ extension RunHistory {
   }
 
   /// What all servers have told one site's own `worker`. That site has the reports of only its own servers.
+  ///
+  /// The counts begin anew when the run is resumed or enters a generation, so those reports cover the earlier steps.
   private func countedShare(of worker: NodeID) -> MomentumShare? {
-    guard site != nil, let counts = directory.readSummary(of: worker, in: topology)?.momentums, counts.steps > 0 else {
-      return nil
+    guard site != nil, nodes[worker] != nil, let position = topology.quorums.position(of: worker) else { return nil }
+    let counts = directory.readSummary(of: worker, in: topology)?.momentums ?? MomentumCounts()
+    let first = max(1, joiningStep(of: worker))
+    let last = step - counts.steps
+    let earlier = first <= last ? momentumShares(in: first...last, parts: 1)[position][0] : nil
+    let earlierSteps = earlier == nil ? 0 : last - first + 1
+    let steps = earlierSteps + counts.steps
+    guard steps > 0 else { return nil }
+    let attended = Double(earlierSteps) * attendance(of: [worker] + honestServers.map(\.id), until: last)
+    let used = (Double(counts.used) + attended * (earlier?.used ?? 0)) / Double(steps)
+    let arrived = (Double(counts.inTime) + attended * (earlier?.arrived ?? 0)) / Double(steps)
+    return MomentumShare(used: used, arrived: arrived, steps: steps)
+  }
+
+  /// The largest share of the steps up to `last` that one of `group` has made, if all were restarted; otherwise 1.
+  ///
+  /// A sender and its observer that were down together have no record of the steps that they missed.
+  private func attendance(of group: [NodeID], until last: Int) -> Double {
+    let shares = group.map { node -> Double in
+      let first = max(1, joiningStep(of: node))
+      guard let history = nodes[node], history.processes.hasSeveral, first <= last else { return 1 }
+      let made = history.tallies.values.filter { $0.key <= last }.values.reduce(0) { $0 + $1.steps }
+      return min(1, Double(made) / Double(last - first + 1))
     }
-    let steps = Double(counts.steps)
-    return MomentumShare(used: Double(counts.used) / steps, arrived: Double(counts.inTime) / steps, steps: counts.steps)
+    return shares.max() ?? 1
   }
 
   /// By server: the share of the steps since it joined in which `worker` used its model.
   func modelShares(of worker: NodeID) -> [String: Double] {
     var shares: [String: Double] = [:]
+    let last = step
     for server in topology.quorums.serverIDs {
       let joinedAt = joiningStep(of: server)
       var steps = 0
@@ -87,7 +110,8 @@ extension RunHistory {
         steps += tally.steps
         arrived += tally.arrived[server.index]
       }
-      if steps > 0 { shares["\(server)"] = Double(arrived) / Double(steps) }
+      guard steps > 0 else { continue }
+      shares["\(server)"] = Double(arrived) / Double(steps) * attendance(of: [worker, server], until: last)
     }
     return shares
   }
