@@ -3,6 +3,7 @@ import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzTopology
+import ByzTransport
 import Testing
 
 @testable import ByzReport
@@ -233,5 +234,14 @@ import Testing
     #expect(diagnosis.incidents.lines(under: "incidents", atMost: 5).contains { $0.contains("worker-0 was paused") })
     let run = RunHistory(of: topology, in: RunDirectory(path: "/nonexistent"))
     #expect(Timeline(diagnosis, of: run)?.markup.text.contains("<script>") == false)
+  }
+
+  @Test func anUnreachableNodeIsNotCalledConnected() {
+    var period = Period(of: .server(1), .unreachable, from: 30)
+    period.peers = [.worker(0)]
+    period.link = .connected
+    #expect(period.cause == "no messages, according to worker-0")
+    period.link = .lost
+    #expect(period.cause == "no messages, according to worker-0; it is no longer connected")
   }
 }

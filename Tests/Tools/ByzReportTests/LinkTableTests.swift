@@ -98,4 +98,11 @@ import Testing
     #expect(try #require(seconds.first) <= 10)
     #expect(seconds.count < 500)
   }
+
+  /// The other sites may not have noticed yet that the host is off.
+  @Test func claimsDoNotSayThatALostServerRuns() throws {
+    let table = try table(at: 0) { $0.index == 0 && $1 == .server(2) ? .lost : nil }
+    let row = try #require(table.rows.first { $0.nodes.contains(.server(2)) })
+    #expect(row.text.hasPrefix("is no longer connected; it was recently connected, according to beta"))
+  }
 }

@@ -121,7 +121,7 @@ private struct Evidence {
       var text = failure.text
       if failure.state == .absent, node.role == .worker { text += " to your server; only its own host sees why" }
       if !failure.state.isUp, claims.values.contains(.connected) {
-        text += "; it runs, \(according { $0 == .connected })"
+        text += "; it was recently connected, \(according { $0 == .connected })"
       }
       return row(failure.state, text, turn: turn)
     }

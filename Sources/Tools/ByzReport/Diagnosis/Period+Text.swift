@@ -33,7 +33,9 @@ extension Period {
   /// Why the node is in this state, and who says so; nil if there is nothing to add.
   var cause: String? {
     if state == .unreachable {
-      return "no messages, according to \(nodeRanges(peers))" + (link.map { "; it \($0.text)" } ?? "")
+      // A connection stays open for a while after its host has lost power, so `connected` says nothing.
+      let failure = link == .connected ? nil : link
+      return "no messages, according to \(nodeRanges(peers))" + (failure.map { "; it \($0.text)" } ?? "")
     }
     if state == .unknown { return isIncident ? "its records do not arrive here" : nil }
     // The quotes keep a node from passing its words off as ours.
