@@ -89,7 +89,7 @@ extension Node {
 
   func enter(_ generation: Int, saving retained: [Checkpoint], claimants: [NodeID]) throws {
     record.note(generation: generation, claimants: claimants)
-    let names = claimants.map(\.description).joined(separator: ", ")
+    let names = record.isResuming ? "" : claimants.map(\.description).joined(separator: ", ")
     logger.notice(
       """
       enters generation \(generation) at step \(record.step): the run has made no step since nodes were restarted, and \

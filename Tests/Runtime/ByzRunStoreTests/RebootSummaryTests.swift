@@ -57,4 +57,33 @@ import Testing
     #expect(worker.arrived == 0.625)
     #expect(worker.selected == 0.5)
   }
+
+  /// Lets server-0 begin a generation in each of five further processes, which follow an end with `outcome`.
+  private func summary(afterEndsWith outcome: Outcome) throws -> RunSummary {
+    try directory.mark(asOfSite: "own")
+    try run(1...2)
+    for generation in 1...5 {
+      directory.record(StatusEvent(.ended, outcome: outcome), of: .server(0))
+      directory.record(StatusEvent(.started), of: .server(0))
+      let record = try NodeRecord(of: .server(0), in: topology, directory: directory)
+      record.note(.resumed(step: 2, parameters: Vector([1])))
+      record.note(generation: generation, claimants: [.server(0)])
+      try record.finish(.interrupted, reason: nil, traffic: TrafficCounters())
+    }
+    return try directory.summarize(topology)
+  }
+
+  @Test func resumingAStoppedSiteIsNoRestart() throws {
+    let summary = try summary(afterEndsWith: .interrupted)
+    #expect(summary.servers[0].restarts == 0)
+    #expect(summary.recovery?.details.last == "generation 5 began at step 2")
+    #expect(summary.recovery?.warning == nil)
+  }
+
+  @Test func resumingAFailedSiteIsARestart() throws {
+    let summary = try summary(afterEndsWith: .failed)
+    #expect(summary.servers[0].restarts == 5)
+    #expect(summary.recovery?.details.last == "generation 5 began at step 2; a restart was claimed by server-0")
+    #expect(summary.recovery?.warning != nil)
+  }
 }

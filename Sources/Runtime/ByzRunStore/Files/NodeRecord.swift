@@ -53,6 +53,10 @@ package final class NodeRecord {
   /// The history of the node's previous processes, read from its metrics file.
   package let earlierProcesses: ProcessHistory
   private let earlierStep: Int
+  /// Whether this is a site's node whose previous process was stopped in an orderly way.
+  private let wasStopped: Bool
+  /// Whether the site still resumes the run. The node may complete the one step that was under way at the stop.
+  package var isResuming: Bool { wasStopped && quorumsUsed <= 1 }
   package var step: Int { known.step }
   /// The current step, or that of the previous process until this one has completed a step.
   package var reachedStep: Int { known.firstStep == nil ? max(step, earlierStep) : step }
@@ -96,6 +100,8 @@ package final class NodeRecord {
     earlier.update()
     earlierProcesses = earlier.processes
     earlierStep = earlier.step
+    let periods = directory.site == nil ? [] : directory.readAccount(of: id, in: topology).periods
+    wasStopped = periods.last { $0.state != .starting }?.state == .stopped
     fallbacks = earlier.processes.fallbacks
     writtenFallbacks = fallbacks
     repeated = earlier.processes.repeated
@@ -131,8 +137,10 @@ package final class NodeRecord {
   }
 
   /// Records that the node enters a generation, after `claimants` have claimed a restart.
+  ///
+  /// Sites resume a run by such claims, which then say nothing about any node.
   package func note(generation: Int, claimants: [NodeID]) {
-    write(.entered(generation: generation, step: step, claimants: claimants))
+    write(.entered(generation: generation, step: step, claimants: isResuming ? [] : claimants))
   }
 
   /// Writes the counts that must survive a restart, if they have changed.

@@ -76,9 +76,10 @@ package struct Recovery: Codable, Equatable, Sendable {
     }
   }
 
-  /// Nil unless the run has had many generations.
+  /// Nil unless the run has had many generations. Those in which sites have resumed it have no claimants.
   var warning: String? {
-    guard generations >= Self.manyGenerations else { return nil }
+    let resumptions = lastGenerations.count { $0.claimedBy.isEmpty && $0.unconfirmed.isEmpty }
+    guard generations - resumptions >= Self.manyGenerations else { return nil }
     let counts = Dictionary(lastGenerations.flatMap(\.claimedBy).map { ($0, 1) }, uniquingKeysWith: +)
     let frequent = counts.sorted { ($1.value, $0.key) < ($0.value, $1.key) }.prefix(Self.maxShownClaimants)
       .map { "\($0.key) (\($0.value) of \(lastGenerations.count))" }

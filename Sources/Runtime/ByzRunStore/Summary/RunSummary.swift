@@ -386,9 +386,13 @@ struct SummaryBuilder {
   ) -> RunSummary.Node {
     // A killed worker has no summary.
     let fallbacks = history.nodes[id]?.processes.fallbacks
+    // A site's node cannot tell `resume` from a restart, and counts both.
+    let periods = history.site == nil ? [] : history.accountReaders[id]?.account.periods ?? []
+    let resumptions = periods.dropLast().count { $0.state == .stopped }
+    let restarts = max(0, (result.nodeOutcomes[id]?.restarts ?? 0) - resumptions)
     return RunSummary.Node(
       id: "\(id)", honest: topology.isHonest(id), fault: topology.faults[id]?.description,
-      step: summary?.step ?? history.step(of: id), restarts: result.nodeOutcomes[id]?.restarts ?? 0,
+      step: summary?.step ?? history.step(of: id), restarts: restarts,
       accuracy: summary?.accuracy, loss: summary?.loss, arrived: arrived, selected: selected,
       forged: summary?.forged, nonfinite: summary?.nonfinite ?? fallbacks?.nonfinite.ifPositive,
       unusableExamples: summary?.unusableExamples ?? fallbacks?.unusableExamples.ifPositive,
