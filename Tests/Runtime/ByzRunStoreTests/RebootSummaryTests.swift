@@ -1,3 +1,4 @@
+import ByzMetrics
 import ByzNumerics
 import ByzProtocol
 import ByzTopology
@@ -26,8 +27,9 @@ import Testing
   ///
   /// - Parameter counts: what the servers tell the worker in the end.
   private func run(_ steps: ClosedRange<Int>, counts: MomentumCounts? = nil) throws {
-    let server = try NodeRecord(of: .server(0), in: topology, directory: directory)
-    let worker = try NodeRecord(of: .worker(0), in: topology, directory: directory)
+    let start = Double(steps.lowerBound)
+    let server = try NodeRecord(of: .server(0), in: topology, directory: directory, clock: .virtual { start })
+    let worker = try NodeRecord(of: .worker(0), in: topology, directory: directory, clock: .virtual { start })
     for step in steps {
       worker.note(.estimated(step: step - 1, loss: 1, contributors: [.server(0)]))
       server.note(.updated(step: step, parameters: Vector([1]), contributors: [.worker(0)], selected: [.worker(0)]))
