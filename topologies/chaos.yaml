@@ -5,7 +5,7 @@
 name: chaos
 model: {architecture: mlp}
 data: {dataset: mnist, path: ../Datasets/mnist}
-training: {steps: 1200, gradient_clip: 2, weight_decay: 1.0e-4}
+training: {steps: 300, gradient_clip: 2, weight_decay: 1.0e-4}
 servers:
   byzantine: 1
   nodes:
@@ -24,11 +24,11 @@ faults:
   # One site attacks throughout.
   west: reversed
   # The others reboot in turn.
-  north: restart:step=100,after_ms=1000
-  east: restart:step=300,after_ms=1000
-  south: restart:step=500,after_ms=1000
+  north: restart:step=50,after_ms=1000
+  east: restart:step=100,after_ms=1000
+  south: restart:step=150,after_ms=1000
   # A server's link is cut.
-  server-0: partition:step=700,ms=1500
+  server-0: partition:step=200,ms=1500
   # The power fails everywhere.
-  server-0-3: restart:step=900,after_ms=2000
-  worker-0-3: restart:step=900,after_ms=2000
+  server-0-3: restart:step=250,after_ms=2000
+  worker-0-3: restart:step=250,after_ms=2000

@@ -186,6 +186,7 @@ package final class Node {
     }
     watchdog.start()
     continueFailures()
+    try beginDueFailures()
     try pass(.start)
     while lifecycle.isActive {
       try waitAndHandle()

@@ -122,7 +122,7 @@ extension NodeFailures {
   /// When `advance` next has something to do; nil for never.
   package var nextTime: Duration? { (active.compactMap(\.end) + held.prefix(1).map(\.due)).min() }
 
-  /// Ends the failures that are over. Returns the delayed messages that are due, and the peers that are reachable again.
+  /// Ends the failures that are over. Returns the messages that are due, and the peers that are reachable again.
   package mutating func advance(to now: Duration) -> (due: [Action], reconnected: [NodeID]) {
     guard let nextTime, nextTime <= now else { return ([], []) }
     let unreachable = peers.filter(isCutOff)

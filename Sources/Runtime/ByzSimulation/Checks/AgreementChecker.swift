@@ -5,7 +5,7 @@ import ByzTopology
 /// Checks what agreed inputs promise (`Documentation/concepts/protocol.md`).
 struct AgreementChecker {
   private let configuration: ProtocolConfiguration
-  /// Whether the plan has restarts, outages, pauses or cuts. The promises then hold only once the memories are repaired.
+  /// Whether nodes restart, pause or are cut off. The promises then hold only once the memories are repaired.
   private let hasFailures: Bool
   var planEnd: VirtualTime
   /// Without those whose program has failed or left, which no plan foresees.

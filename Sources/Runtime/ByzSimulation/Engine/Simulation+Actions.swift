@@ -11,6 +11,10 @@ extension Simulation {
   func feed(_ event: Event, to node: Int, author: Int? = nil) throws {
     guard nodes[node].condition == .running else { return }
     try trace(.event(event), at: node)
+    if case .start = event {
+      try beginDueFailures(of: node)
+      guard nodes[node].condition == .running else { return }
+    }
     let actions = nodes[node].machine.handle(event, at: now.sinceStart)
     if case .gradient(let step, draw: 0, _, _, _) = event { checker.computed(step, by: node) }
     if case .received(.resumption(let vote), let sender, _) = event { recovery.received(vote, from: sender, by: node) }

@@ -174,7 +174,8 @@ extension NodePlacement {
         "host": .anyText.described(
           "The host on which the node runs, as ssh names it. Default for servers: the host in `address`."),
         "address": .anyText.described(
-          "Servers only: where other nodes reach it, `tcp://HOST:PORT`, `tcp://[IPv6]:PORT` or `ipc://PATH`."),
+          "Servers only: where other nodes reach it, `tcp://HOST:PORT`, `tcp://[IPv6]:PORT` or `ipc://PATH`. A server "
+            + "with a `site` and no `host` needs none for a run on one computer."),
         "bind": .anyText.described("Servers only: where it listens, if not at `address`, such as `tcp://*:7001`."),
         "proxy": .anyText.described(
           "Connects to servers on other hosts through `http://HOST:PORT` or `socks5://HOST:PORT`. See "

@@ -45,8 +45,8 @@ extension FaultsCommand {
     A node that *attacks* is Byzantine: it lies, withholds its vectors, or wastes the time of others. Summaries and
     charts leave out what it reports.
 
-    A node with a *failure* is honest. It crashes, restarts or pauses, or its links are slow, lossy or cut. It runs as it
-    would without the failure, and its results count like those of any other node. Each failure that happens is an
+    A node with a *failure* is honest. It crashes, restarts or pauses, or its links are slow, lossy or cut. It runs as
+    it would without the failure, and its results count like those of any other node. Each failure that happens is an
     [incident](../guides/failures.md) of the run, and the summary warns of one that never happened.
 
     Any number of nodes can have a failure that ends. But a node takes one of the f places of its role if it attacks,

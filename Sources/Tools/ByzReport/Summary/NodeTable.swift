@@ -66,7 +66,9 @@ struct NodeTable {
 
   private func table(of rows: [Row], faultWidth: Int) -> TextTable {
     let cells = rows.map { row -> [String] in
-      let fault = row.kind.fault?.sanitized ?? "none"
+      var fault = row.kind.fault?.sanitized ?? "none"
+      // The names of several faults say more than the parameters of the first.
+      if fault.count > faultWidth, fault.contains(" + ") { fault.replace(#/:[^ ]*/#, with: "") }
       return [
         nodeRanges(row.nodes.compactMap { NodeID($0.id) }, width: Self.maxNamesWidth),
         fault.count <= faultWidth ? fault : "\(fault.prefix(faultWidth - 3))...",
