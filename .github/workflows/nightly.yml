@@ -21,6 +21,7 @@ jobs:
           - scripts/test commands
           - BYZSGD_STOPS=50 scripts/test commands --filter eachStopLeavesAModel
           - BYZSGD_ENDINGS=50 scripts/test commands --filter eachEndingIs
+          - BYZSGD_CHAOS_RUNS=20 scripts/test commands --filter theChaosExample
           - scripts/test guides
           - scripts/test integrations
           - scripts/test integrations --bounds

@@ -110,6 +110,13 @@ struct RunFiles {
     return words.lastIndex(of: "process").flatMap { pid_t(words[$0 + 1]) }
   }
 
+  /// Whether a signal has stopped the node's process.
+  func isPaused(_ node: String) -> Bool {
+    guard let process = process(of: node) else { return false }
+    let status = FileManager.default.contents(atPath: "/proc/\(process)/status") ?? Data()
+    return String(decoding: status, as: UTF8.self).contains("State:\tT")
+  }
+
   private func decode<Value: Decodable>(_ type: Value.Type, _ path: String) throws -> Value {
     let decoder = JSONDecoder()
     decoder.keyDecodingStrategy = .convertFromSnakeCase

@@ -24,7 +24,7 @@ import Testing
     """
 
   /// Freezes `node` as soon as it has saved `step` or a later one. Returns false if its process has ended.
-  @discardableResult private func freeze(_ node: String, after step: Int) -> Bool {
+  private func freeze(_ node: String, after step: Int) -> Bool {
     let path = files.nodeDirectory(of: node)
     let names = ["summary.json"] + (step...12).map { "checkpoint-\($0).safetensors" }
     _ = eventually(in: files.path) { files.process(of: node) != nil }
@@ -43,18 +43,17 @@ import Testing
   @Test(arguments: 0..<(ProcessInfo.processInfo.environment["BYZSGD_ENDINGS"].flatMap { UInt64($0) } ?? 2))
   func eachEndingIsCompleted(number: UInt64) throws {
     var generator = SeededGenerator(seed: testSeed + number)
-    let actions = [["kill"], ["restart"], ["restart"], ["pause", "300ms"], ["pause", "5s"]]
-    let plan = ["server-\(generator.index(below: 5))", "worker-\(generator.index(below: 4))"].map { node in
-      (node: node, step: 10 + generator.index(below: 3), action: actions[generator.index(below: actions.count)])
+    let failures = [
+      "crash:", "restart:after_ms=0,", "restart:after_ms=500,", "pause:ms=300,", "pause:ms=5000,", "partition:ms=300,",
+    ]
+    let plan = ["server-\(generator.index(below: 5))", "worker-\(generator.index(below: 4))"].map { node -> String in
+      let failure = failures[generator.index(below: failures.count)]
+      return "\(node)=\(failure)step=\(10 + generator.index(below: 3))"
     }
-    let run = try launch(Self.run, "--quiet")
-    let injections = try plan.sorted { $0.step < $1.step }.compactMap { node, step, action in
-      freeze(node, after: step) ? try Running(["inject", files.path, node] + action) : nil
-    }
-    let result = try run.wait()
-    for injection in injections { _ = try injection.wait() }
+    let result = try launch(Self.run, "--quiet", "--fault", plan[0], "--fault", plan[1]).wait()
     let comment: Comment = "seed \(testSeed + number), \(plan): \(result.errors)\(result.output)"
     #expect(result.status == 0, comment)
+    #expect(!result.output.contains("never happened"), comment)
     try expectCertifiedModel(comment)
   }
 

@@ -5,7 +5,7 @@ import Testing
 @testable import CommandSupport
 
 /// Faults in real processes, on a problem that needs no data: 5 servers and 7 workers, of which 1 and 2 may be
-/// Byzantine.
+/// Byzantine. `InjectedFailureTests` has each failure.
 @Suite(.slow, .serialized) struct FaultRunTests {
   let directory = TemporaryDirectory()
   var files: RunFiles { RunFiles(path: directory["run"]) }
@@ -51,13 +51,8 @@ import Testing
     #expect(try files.report().contains(", forged from estimates"))
   }
 
-  @Test(
-    arguments: [
-      "slow:ms=5,spread_ms=10", "drop:share=0.2", "duplicate:share=1", "reorder:share=0.5,ms=10",
-      "corrupt:share=0.2,bytes=3", "flood:copies=50", "greedy", "partition:step=20,ms=300", "hang:step=20,end=40",
-      "restart:step=20,after_ms=200", "crash:step=20", "silent", "arbitrary",
-    ])
-  func faultsWithinTheBoundsNeverStopARun(fault: String) throws {
+  @Test(arguments: ["corrupt:share=0.2,bytes=3", "flood:copies=50", "greedy", "silent", "arbitrary"])
+  func attacksWithinTheBoundsNeverStopARun(fault: String) throws {
     let result = try launch(steps: 60, ["server-4": fault, "worker-5": fault, "worker-6": fault])
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
@@ -79,10 +74,9 @@ import Testing
     let result = try launch(steps: 40, Self.all("slow:ms=300"), "--set", "protocol=paper")
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
-    let nodes = summary.servers.map { ($0.honest, $0.arrived) } + summary.workers.map { ($0.honest, $0.arrived) }
-    for (isHonest, arrived) in nodes {
-      let arrived = try #require(arrived)
-      #expect(isHonest ? arrived > 0.5 : arrived < 0.5, "\(summary.servers) \(summary.workers)")
+    for node in summary.servers + summary.workers {
+      let arrived = try #require(node.arrived)
+      #expect(node.fault == nil ? arrived > 0.5 : arrived < 0.5, "\(summary.servers) \(summary.workers)")
     }
   }
 
@@ -103,7 +97,7 @@ import Testing
   @Test func faultsBeyondTheBoundsRunAndAreReported() throws {
     let result = try launch(steps: 30, ["worker-4": "zero", "worker-5": "zero", "worker-6": "zero"])
     let warning =
-      "3 workers have faults but workers.byzantine is 2: this run exceeds the bounds, and nothing is guaranteed"
+      "3 workers attack, but workers.byzantine is 2: this run exceeds the bounds, and nothing is guaranteed"
     #expect(result.status == 0 && result.errors.contains("warning: \(warning)"), "\(result.errors)")
     // On a busy host there may be a warning about a late honest worker, too.
     #expect(try files.summary().warnings.contains(warning))

@@ -56,31 +56,35 @@ import Testing
     try (files.summary().incidents ?? []).map { "\($0.node) \($0.state)\($0.isInjected ? " injected" : "")" }
   }
 
-  @Test func threeInjectedFailuresAreShownEverywhere() throws {
+  @Test func injectedFailuresAreShownEverywhere() throws {
     let run = try launch(Self.endless, "--no-restart")
     defer { run.process.terminate() }
-    let pause = try Running(["inject", files.path, "server-1", "pause", "1h", "--at-step", "5"])
-    try #require(pause.waits(for: "paused server-1"), "\(pause.seen)")
+    let pause = try Program.run("inject", files.path, "server-1", "pause:ms=3600000,step=5")
+    try #require(pause.status == 0, "\(pause)")
     #expect(run.waits(for: "paused"))
     #expect(firstTrouble(in: run.seen).hasPrefix("server-1 is paused (since step"), "\(run.seen)")
     let process = try #require(files.process(of: "server-1"))
     #expect(try Program.run("status", files.path).output.contains(Regex("server-1 .* \(process) +[0-9]+  paused")))
-    #expect(try stop(pause).output == "server-1 continues\n")
-    #expect(try Program.run("inject", files.path, "worker-2", "restart").output.hasPrefix("restarted worker-2"))
-    #expect(
-      try Program.run("inject", files.path, "server-1", "kill").output == "killed server-1 (process \(process))\n")
+    try #require(eventually(in: files.path) { files.isPaused("server-1") })
+    kill(process, SIGCONT)
+    #expect(run.waits(for: "server-1 was paused"))
+    let restart = try Program.run("inject", files.path, "worker-2", "restart")
+    #expect(restart.output.hasPrefix("worker-2: injected restart (process "), "\(restart)")
+    let crash = try Program.run("inject", files.path, "server-1", "crash")
+    #expect(crash.output == "server-1: injected crash (process \(process))\n")
     #expect(run.waits(for: "server-1 is down"))
     #expect(try Program.run("status", files.path, "--json").output.contains("\"state\" : \"down\""))
-    #expect(try Program.run("inject", files.path, "server-1", "kill").errors.contains("is not running"))
+    #expect(try Program.run("inject", files.path, "server-1", "crash").errors.contains("is not running"))
     #expect(try Program.run("inject", files.path, "server-1", "restart").status == 0)
     #expect(try stop(run).output.contains("server-1 was paused for"))
-    #expect(try incidents() == ["server-1 paused injected", "worker-2 restarting injected", "server-1 down injected"])
+    let expected = ["server-1 paused", "worker-2 restarting", "server-1 down", "server-1 restarting"]
+    #expect(try incidents() == expected.map { "\($0) injected" })
     let report = try files.report()
     #expect(report.contains("<strong>was paused</strong>"))
     for incident in ["server-1 was paused", "worker-2 was restarting", "server-1 was down"] {
       #expect(try report.contains(Regex("<td>\(incident)[^<]*injected")))
     }
-    #expect(try Program.run("inject", files.path, "server-0", "kill").errors.contains("is over"))
+    #expect(try Program.run("inject", files.path, "server-0", "crash").errors.contains("is over"))
   }
 
   @Test func aKilledServerIsNamedAndNoLinkLeadsASignalToIt() throws {
@@ -93,7 +97,7 @@ import Testing
     for node in ["server-0", "worker-0"] { link("\(victim)/lock", directory["hard/nodes/\(node)/lock"]) }
     symlink(victim, directory["soft/nodes/server-0"])
     for (forged, node) in [("hard", "server-0"), ("hard", "worker-0"), ("soft", "server-0")] {
-      #expect(try Program.run("inject", directory[forged], node, "kill").errors.contains("is not that node"))
+      #expect(try Program.run("inject", directory[forged], node, "crash").errors.contains("is not that node"))
     }
     kill(try #require(files.process(of: "server-3")), SIGKILL)
     #expect(run.waits(for: "was restarting"))
@@ -102,10 +106,10 @@ import Testing
   }
 
   @Test func aPartitionIsBlamedOnItsSmallerSide() throws {
-    let run = try launch(Self.endless, "--fault", "server-1-2=partition:step=5,ms=600000")
+    let run = try launch(Self.endless, "--fault", "server-1-2=partition:step=5,ms=600000,group=1")
     #expect(run.waits(for: "stalled"))
-    #expect(firstTrouble(in: try stop(run).errors).contains(/^(each of )?server-[12, ]* is unreachable/), "\(run.seen)")
-    #expect(try incidents().sorted() == ["server-1 unreachable injected", "server-2 unreachable injected"])
+    #expect(firstTrouble(in: try stop(run).errors).contains(/^(each of )?server-[12, ]* is cut off/), "\(run.seen)")
+    #expect(try incidents().sorted() == ["server-1 cutOff injected", "server-2 cutOff injected"])
   }
 
   @Test func aHungProgramIsNotBlamedOnTheServer() throws {
@@ -115,7 +119,7 @@ import Testing
     #expect(run.seen.contains(/stalled: worker-1 has computed in its program for \d+ s; server-0 must wait/))
     #expect(
       eventually(in: files.nodeDirectory(of: "worker-1")) { files.log(of: "worker-1").contains("has computed for") })
-    #expect(try Program.run("inject", files.path, "worker-1", "kill").status == 0)
+    #expect(try Program.run("inject", files.path, "worker-1", "crash").status == 0)
     #expect(try run.wait().status == 1)
   }
 
@@ -141,7 +145,10 @@ import Testing
 
   /// The program answers only after its node has been paused for longer than the limit.
   @Test func aPauseDoesNotCountTowardsTheLimit() throws {
-    let pause = "\(Program.path) inject \(files.path) worker-1 pause 4s"
+    let events = "\(files.nodeDirectory(of: "worker-1"))/events.jsonl"
+    let pause =
+      "\(Program.path) inject \(files.path) worker-1 pause:ms=4000 && "
+      + "until grep -q continued \(events); do sleep 0.05; done"
     #expect(try launch(failingWith: "os.system('\(pause)')", limit: "3000").wait().status == 0)
     #expect(try incidents() == ["worker-1 paused injected"])
   }
@@ -149,7 +156,7 @@ import Testing
   @Test(.enabled(if: geteuid() == 0, "mounting needs root")) func aFullDiskIsNamed() throws {
     let script = """
       mkdir "$2" && mount -t tmpfs -o size=20m none "$2" || exit
-      ("$0" inject "$2/run" worker-0 pause 1ms --at-step 5; cat /dev/zero >"$2/filler") >/dev/null 2>&1 &
+      ("$0" inject "$2/run" worker-0 pause:ms=1,step=5; cat /dev/zero >"$2/filler") >/dev/null 2>&1 &
       exec "$0" launch "$1" --run-directory "$2/run" --set checkpoint.every=0
       """
     let topology = try directory.write(Self.endless, to: "topology.yaml")

@@ -48,6 +48,7 @@ import Testing
     #expect(try node(in: "site", keys: "service").errors.contains(started))
 
     try expect(node(in: "site", keys: "service", "--fault", "worker-0=reversed"), refuses: "worker-0 would attack")
+    try expect(node(in: "site", keys: "service", "--fault", "beta=restart"), refuses: "would attack or fail")
     try expect(node(in: "site", keys: "service", "--set", "security=none"), refuses: "links are not protected")
     try root.write("leak = True\n", to: "site/program/helper.py")
     try expect(node(in: "site", keys: "service"), refuses: "now: file \"helper.py\"")

@@ -52,6 +52,7 @@ import Testing
 
   @Test func aSiteLaunchesOnlyWhatItHasCompared() throws {
     #expect(try launch("beta", "--set", "faults.worker-2=reversed").wait().errors.contains("worker-2 would attack"))
+    #expect(try launch("beta", "--set", "faults.beta=pause").wait().errors.contains("worker-2 would attack or fail"))
     let foreign = try Program.run("launch", topology("beta"), "--site", "gamma")
     #expect(foreign.errors.contains("your node server-4 has a public key whose secret key is not in"))
     try edit("beta", "steps: 5", "steps: 5, aggregation: average")

@@ -37,7 +37,7 @@ import Testing
     defer { node.process.terminate() }
     #expect(node.waits(for: "worker-0 started"), "\(node.seen)")
     #expect(node.seen.contains("warning: cannot lock \(files.nodeDirectory(of: "worker-0"))/lock"))
-    let injection = try start(["inject", files.path, "worker-0", "kill"]).wait()
+    let injection = try start(["inject", files.path, "worker-0", "crash"]).wait()
     #expect(injection.errors.contains("has no locks, so the process of worker-0 is unknown"))
   }
 

@@ -156,6 +156,17 @@ check_summary() {
   expect_near "accuracy in $1" "$(expected_accuracy)" "$(jq .accuracy "$1")"
 }
 
+# Options that restart a server and pause a worker, each on its own host.
+failures=(--fault "server-1=restart:after_ms=500,step=60" --fault "worker-2=pause:ms=500,step=80")
+
+# check_failures FILE: the summary has exactly these injected incidents, and both have ended.
+check_failures() {
+  expect "injected incidents in $1" "${failures[1]} ${failures[3]}" \
+    "$(jq --raw-output '[.incidents[] | select(.is_injected) | "\(.node)=\(.fault)"] | sort | join(" ")' "$1")"
+  expect "open injected incidents in $1" 0 "$(jq '[.incidents[] | select(.is_injected and .is_open)] | length' "$1")"
+  expect "restarts of server-1 in $1" 1 "$(jq '.servers[1].restarts' "$1")"
+}
+
 # expect_near WHAT EXPECTED FOUND: for accuracies, which may differ by `tolerance`.
 expect_near() {
   jq --exit-status --null-input --argjson a "${2:-null}" --argjson b "${3:-null}" --argjson tolerance "$tolerance" \

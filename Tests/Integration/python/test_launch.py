@@ -265,7 +265,7 @@ class Results(Directory):
 
     def test_a_notebook_names_unexpected_findings(self):
         os.makedirs("run/nodes")
-        workers = [{"id": "worker-0", "honest": True}, {"id": "worker-1", "honest": False}]
+        workers = [{"id": "worker-0", "honest": True}, {"id": "worker-1", "honest": True, "fault": "slow"}]
         findings = [{"late_worker": {"node": worker["id"]}} for worker in workers]
         pathlib.Path("run/summary.json").write_text(json.dumps({"workers": workers, "findings": [*findings, 7]}))
         page = byzsgd.Run("run")._repr_html_()

@@ -92,7 +92,8 @@ def html_of_run(run: Results, summary: Any) -> str:
     ]
     notes = [note for key in ("reasons", "warnings") for note in listed(summary, key)]
     nodes = [node for key in ("servers", "workers") for node in listed(summary, key) if isinstance(node, dict)]
-    healthy = [node.get("id") for node in nodes if node.get("honest") and node.get("id") not in listed(summary, "lost")]
+    lost = listed(summary, "lost")
+    healthy = [node.get("id") for node in nodes if node.get("fault") is None and node.get("id") not in lost]
     notes += finding_notes(listed(summary, "findings")[:MAX_CELLS], healthy)
     columns = [
         name
