@@ -47,6 +47,8 @@ STYLE = {
 
 # The first run of the README.
 FIRST_RUN = "byzsgd launch topologies/mnist.yaml --run-directory runs/first"
+# The run whose timeline the README and the guide to failures show.
+CHAOS_RUN = "byzsgd launch topologies/chaos.yaml --run-directory runs/chaos"
 
 # For each chart, the run, the label and the colour of its curves.
 PLAIN = "plain", "averaging, no attack", GREY
@@ -76,8 +78,8 @@ def make_runs(program: Path) -> None:
     for name in "topologies", "Datasets":
         os.symlink(PAGES.parent / name, name)
     environment = {**os.environ, "PATH": f"{program.parent}:{os.environ['PATH']}"}
-    pages = "".join((PAGES / f"guides/{name}.md").read_text() for name in ("first-lesson", "failures"))
-    for commands in re.findall(r"^```sh\n(.*?)```", pages, re.M | re.S) + [FIRST_RUN]:
+    lesson = (PAGES / "guides/first-lesson.md").read_text()
+    for commands in re.findall(r"^```sh\n(.*?)```", lesson, re.M | re.S) + [FIRST_RUN, CHAOS_RUN]:
         if "--run-directory" in commands:
             subprocess.run(["bash", "-ec", commands], env=environment, check=True)
     for run in list(Path("runs").iterdir()):
@@ -256,7 +258,7 @@ def draw_all() -> None:
     draw_protocol()
     photograph(Path("runs/first.html").read_text(), "report", height=600)
     only_timeline = "<style>section:not(#incidents){display:none}</style>"
-    photograph(Path("runs/live.html").read_text() + only_timeline, "timeline", height=480)
+    photograph(Path("runs/chaos.html").read_text() + only_timeline, "timeline", height=720)
 
 
 if __name__ == "__main__":
