@@ -91,7 +91,7 @@ import Testing
     (["--data-claim", "a b"], "--data-claim 'a b': must be like my-data"),
     (["--site", "beta", "--data", "/d", "--data-claim", "worker-0=a"], "worker-0 is not among the nodes"),
     (["--set", "servers.nodes.0.address=tcp://alpha:9300"], "server-0 has the port 9300, at which pods serve metrics"),
-    (["--site", "alpha", "--set", "faults.worker-0=reversed"], "your nodes would attack: worker-0"),
+    (["--site", "alpha", "--set", "faults.worker-0=reversed"], "your nodes would attack or fail: worker-0"),
     (["--site", "alpha", "--set", "servers.nodes.0.data=/srv/Datasets/mnist"], "reads its data from /srv/Datasets"),
   ]) func wrongInputIsExplained(options: [String], message: String) throws {
     let result = try manifests(options)

@@ -88,6 +88,8 @@ extension Simulation {
       if case .updated(configuration.training.steps, _, _, _, _) = report, nodes[node].incarnation == 0 {
         nodes[node].hasDeadline = true
       }
+      // Attackers can use up both waits for the start. As for the servers, a stall then counts from the first gather.
+      if case .inputs(0, .sentHash) = report, isHonest[node] { lastProgress = now }
       switch report {
       case .counted, .inputs: return
       default: break
