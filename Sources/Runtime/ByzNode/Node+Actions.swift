@@ -88,8 +88,8 @@ extension Node {
   }
 
   func enter(_ generation: Int, saving retained: [Checkpoint], claimants: [NodeID]) throws {
-    record.note(generation: generation, claimants: claimants)
     let names = record.isResuming ? "" : claimants.map(\.description).joined(separator: ", ")
+    record.note(generation: generation, claimants: claimants)
     logger.notice(
       """
       enters generation \(generation) at step \(record.step): the run has made no step since nodes were restarted, and \

@@ -13,12 +13,14 @@ extension Node {
 
   private var now: Duration { started.duration(to: .now) }
 
-  /// Takes over the failures of earlier processes: none begins again, and those of the links last for their time.
+  /// Takes over the failures of earlier processes, so that none begins again. One of the links lasts for the rest of
+  /// its time if the topology still has it. Those of `byzsgd inject` have ended with their process.
   func continueFailures() {
-    for (failure, time) in directory.readAccount(of: id, in: topology).failures {
-      let age = Duration.seconds(max(0, Date().timeIntervalSince1970 - time))
-      failures.skip(failure)
-      if failure.milliseconds.map({ age < .milliseconds($0) }) ?? true { failures.begin(failure, at: now - age) }
+    guard topology.faults[id] != nil else { return }
+    for begun in directory.readAccount(of: id, in: topology, last: .max).failures where failures.skip(begun.failure) {
+      let age = Duration.seconds(max(0, Date().timeIntervalSince1970 - begun.time))
+      let isOver = begun.failure.milliseconds.map { age >= .milliseconds($0) } ?? false
+      if !isOver { failures.begin(begun.failure, at: now - age) }
     }
   }
 

@@ -1,3 +1,4 @@
+import ByzAdversary
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
@@ -130,8 +131,8 @@ struct RunWatch {
     case (.givenUp, _), (.ended, .some), (.serving, nil):
       return nil
     case (_, .returning):
-      // Who injects a restart wants to see the node return.
-      let isAwaited = directory.readAccount(of: id, in: topology).injectedEnd != nil
+      // Who plans a restart wants to see the node return.
+      let isAwaited = topology.faults[id]?.failures.contains { $0.kind == .restart } == true
       nodes[id]?.state = isAwaited ? .running : .returning
       return nil
     case (_, let exit?):

@@ -51,6 +51,23 @@ import Testing
     #expect(repeated.isEmpty)
   }
 
+  @Test func noIntroductionIsDropped() {
+    var node = suffering(.drop, ["share": 1])
+    let actions: [Action] = [
+      .send(.statements(.incarnation, []), to: workers), .send(.statements(.firstStatement, []), to: workers), model(1),
+    ]
+    let counts = actions.map { node.transmit($0, at: .zero).count }
+    #expect(counts == [1, 1, 0])
+  }
+
+  @Test func aDelayedMessageDoesNotCrossAPartition() {
+    var node = suffering(.slow, ["ms": 10])
+    _ = node.transmit(model(1), at: .zero)
+    node.begin(InjectedFailure(.partition, ["ms": 100]), at: .milliseconds(5))
+    let (due, _) = node.advance(to: .milliseconds(10))
+    #expect(due.isEmpty)
+  }
+
   @Test func aFailureIsDueIfItsStepIsSkipped() {
     let jumps: [Action] = [
       .report(.adopted(step: 5, parameters: Vector([1]), contributors: [])),

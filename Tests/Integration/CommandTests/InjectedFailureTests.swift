@@ -130,6 +130,16 @@ import Testing
     #expect(injected(summary.incidents) == faults)
   }
 
+  @Test func resumeCanRemoveAFailureWithoutAnEnd() throws {
+    let crashes = ["server-0-1=crash:step=15"]
+    try #require(try launch(faults: crashes + ["worker-1=drop:share=1,step=5"]).wait().status == 1)
+    let resumed = try Program.run("resume", files.path, "--quiet", "--fault", "worker-1=none")
+    try #require(resumed.status == 0, "\(resumed)")
+    let summary = try files.summary()
+    #expect(try #require(summary.workers[1].arrived) > 0.4)
+    #expect(summary.incidents?.first { $0.state == .degraded }?.isOpen == false)
+  }
+
   @Test func noPausedNodeOutlivesItsLauncher() throws {
     let run = try launch(steps: Self.endless, faults: ["server-1=pause:ms=600000,step=5"])
     let isPaused = eventually(in: directory.path) { files.isPaused("server-1") }

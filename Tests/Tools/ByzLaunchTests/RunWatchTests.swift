@@ -178,8 +178,6 @@ import Testing
     let topology = try topology(faults: "{server-4: 'restart:step=3'}")
     var watch = RunWatch(of: topology, in: directory)
     var exits = try end(servers.prefix(4) + workers, .completed, in: topology)
-    try directory.makeDirectory(of: .server(4))
-    directory.record(StatusEvent(.injected, failure: topology.failures[0]), of: .server(4))
     exits[.server(4)] = .returning(.signalled(9))
     _ = watch.note(exits, at: 3, now: start)
     #expect(watch.stage != .over)

@@ -20,7 +20,11 @@ extension FaultCatalogue {
         duration,
       ],
       summary: "delays every message that it sends"),
-    FaultDescription(.drop, [share(0.1), duration], summary: "loses some of the messages that it sends"),
+    FaultDescription(
+      .drop, [share(0.1), duration], summary: "loses some of the messages that it sends",
+      details:
+        "It spares those with which nodes introduce themselves at their start, since nodes repeat them only on a new "
+        + "connection."),
     FaultDescription(.duplicate, [share(0.5), duration], summary: "sends some messages twice"),
     FaultDescription(
       .reorder, [share(0.5), delay(10), duration], summary: "delays some messages, so that later ones overtake them"),

@@ -51,9 +51,10 @@ package struct NodeFailures: Sendable {
     return planned.removeFirst()
   }
 
-  /// Records that an earlier process of the node has had `failure`, so that it does not happen again.
-  package mutating func skip(_ failure: InjectedFailure) {
-    if let index = planned.firstIndex(of: failure) { planned.remove(at: index) }
+  /// Records that an earlier process of the node has had `failure`, so that it does not happen again. Returns
+  /// whether it was planned.
+  @discardableResult package mutating func skip(_ failure: InjectedFailure) -> Bool {
+    planned.firstIndex(of: failure).map { planned.remove(at: $0) } != nil
   }
 
   /// Forgets what a process loses when it is killed.
@@ -85,12 +86,14 @@ extension NodeFailures {
 
   /// Returns what is sent now in place of `sending`, an action that sends a message, and keeps what is delayed.
   package mutating func transmit(_ sending: Action, at now: Duration) -> [Action] {
-    guard !active.isEmpty, let receivers = sending.transmission?.receivers else { return [sending] }
+    guard !active.isEmpty, let (message, receivers) = sending.transmission else { return [sending] }
     var immediate: [NodeID] = []
     var copies: [Action] = []
     for receiver in receivers where !isCutOff(from: receiver) {
       var delays = [0]
-      for (failure, _) in active { delays = delays.flatMap { delay in draw(failure).map { delay + $0 } } }
+      for (failure, _) in active where failure.kind != .drop || !message.isIntroduction {
+        delays = delays.flatMap { delay in draw(failure).map { delay + $0 } }
+      }
       for (copy, delay) in delays.enumerated() {
         if delay > 0 {
           hold(sending.addressed(to: [receiver]), until: now + .milliseconds(delay))
@@ -129,10 +132,25 @@ extension NodeFailures {
     active.removeAll { $0.end.map { $0 <= now } ?? false }
     let due = held.prefix { $0.due <= now }.map(\.sending)
     held.removeFirst(due.count)
-    return (due, unreachable.filter { !isCutOff(from: $0) })
+    return (withoutCutOff(due), unreachable.filter { !isCutOff(from: $0) })
   }
 
   /// Removes and returns all delayed messages. A node sends them before it exits, and before it enters a generation, in
   /// which it would sign them as vectors of that generation.
-  package mutating func takeHeld() -> [Action] { exchange(&held, with: []).map(\.sending) }
+  package mutating func takeHeld() -> [Action] { withoutCutOff(exchange(&held, with: []).map(\.sending)) }
+
+  private func withoutCutOff(_ actions: [Action]) -> [Action] {
+    actions.flatMap { action in action.restricted { !isCutOff(from: $0) } }
+  }
+}
+
+extension Message {
+  /// Whether a new node asks with it if it may sign, or gets the answer. Unlike the messages of a step, these are sent
+  /// again only when a link reconnects, which is the only way in which a real link loses a message.
+  fileprivate var isIntroduction: Bool {
+    switch self {
+    case .statements(.incarnation, _), .statements(.firstStatement, _): true
+    default: false
+    }
+  }
 }

@@ -148,12 +148,13 @@ extension Diagnosis {
     let periods = own.map { aligned($0, of: node) }
     if cuts.isEmpty { return periods }
     let rest = periods.flatMap { [.training, .waiting].contains($0.state) ? $0.subtracting(cuts) : [$0] }
-    return (rest + cuts).sorted { ($0.start, $0.limit) < ($1.start, $1.limit) }
+    return (cuts + rest).sorted { ($0.start, $0.limit) < ($1.start, $1.limit) }
   }
 
   private func linkFailures(of node: NodeID) -> [Period] {
     let end = times.upperBound + clock.offsets[node, default: 0]
-    return accounts[node]?.linkFailures(until: end).map { aligned($0, of: node) } ?? []
+    let planned = topology.faults[node]?.failures ?? []
+    return accounts[node]?.linkFailures(until: end, planned: planned).map { aligned($0, of: node) } ?? []
   }
 
   /// Events leave out what is usual, so the heartbeat knows more of a node that trains.
@@ -336,7 +337,7 @@ extension Diagnosis {
     let lag = min(0.1, (clock.stepSeconds ?? 0) / 2)
     for index in incidents.indices {
       // An injected failure has its own step, which the median server may not have reached yet.
-      let earliest = incidents[index].firstStep
+      let earliest = min(incidents[index].firstStep, topology.training.steps)
       incidents[index].firstStep = max(earliest, step(at: incidents[index].start + lag))
       incidents[index].lastStep = max(earliest, step(at: incidents[index].end + lag))
     }

@@ -19,14 +19,15 @@ package struct NodeAccount: Sendable {
   package var steps: [(step: Int, time: Double)] = []
   private(set) var lastEventTime = 0.0
   private var processStart = 0.0
-  /// The injected failures that have begun, in the order of time.
-  package private(set) var failures: [(failure: InjectedFailure, time: Double)] = []
+  /// The injected failures that have begun, in the order of time, each with the start of the following process.
+  package private(set) var failures: [(failure: InjectedFailure, time: Double, nextStart: Double?)] = []
   /// The injected failure that has ended its last process; nil once another one has begun.
   package private(set) var injectedEnd: InjectedFailure?
   private var injectedPauseEnd = -Double.infinity
 
   private static let maxPeriods = 200
   private static let maxFailures = 1_000
+  private static let maxLinkFailures = 50
   private static let maxSilencesOfPeer = 20
   /// A node may write one more heartbeat while the signal for a pause is on its way.
   private static let signalSeconds = 1.0
@@ -85,7 +86,8 @@ package struct NodeAccount: Sendable {
   }
 
   private mutating func note(_ failure: InjectedFailure, at time: Double) {
-    failures = failures.suffix(Self.maxFailures - 1) + [(failure: failure, time: time)]
+    if failures.count == Self.maxFailures { failures.removeFirst() }
+    failures.append((failure, time, nil))
     guard
       let state = [InjectedFailure.Kind.crash: NodeState.down, .restart: .restarting, .pause: .paused][failure.kind]
     else { return }
@@ -96,9 +98,13 @@ package struct NodeAccount: Sendable {
   }
 
   /// The incidents of injected failures of its links. Those that last beyond `time` are open.
-  func linkFailures(until time: Double) -> [Period] {
-    failures.filter { $0.failure.degradesLinks || $0.failure.kind == .partition }.map { failure, start in
-      let end = failure.milliseconds.map { start + Double($0) / 1000 }.flatMap { $0 <= time ? $0 : nil }
+  ///
+  /// - Parameter planned: the node's failures in the topology. Only these outlast a process.
+  func linkFailures(until time: Double, planned: [InjectedFailure]) -> [Period] {
+    let ofLinks = failures.filter { $0.failure.degradesLinks || $0.failure.kind == .partition }
+    return ofLinks.suffix(Self.maxLinkFailures).map { failure, start, nextStart in
+      let ends = [failure.milliseconds.map { start + Double($0) / 1000 }, planned.contains(failure) ? nil : nextStart]
+      let end = ends.compactMap(\.self).filter { $0 <= time }.min()
       var period = Period(of: node, failure.degradesLinks ? .degraded : .cutOff, from: start, to: end)
       period.attribute(to: failure)
       return period
@@ -111,6 +117,9 @@ package struct NodeAccount: Sendable {
       furthestHeartbeat = previous
     }
     processStart = event.time
+    for index in failures.indices.suffix(Self.maxLinkFailures) where failures[index].nextStart == nil {
+      failures[index].nextStart = event.time
+    }
     if state != .restarting { enter(.starting, at: event.time) }
     // The new process says so if these last.
     writeFailures.closeLast(at: event.time)

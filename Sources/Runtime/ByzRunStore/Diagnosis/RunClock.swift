@@ -25,7 +25,12 @@ struct RunClock {
     for account in accounts {
       let steps = account.stepsSinceRollback
       let samples = stride(from: 0, to: steps.count, by: max(1, steps.count / Self.samples)).map { steps[$0] }
-      let differences = samples.compactMap { own in Self.time(of: own.step, in: reference).map { own.time - $0 } }
+      // A node makes up for the steps of a pause afterwards, and so all of them equally late.
+      let pauses = account.periods.filter { $0.state == .paused }
+      let differences = samples.compactMap { own -> Double? in
+        guard let time = Self.time(of: own.step, in: reference) else { return nil }
+        return pauses.contains { $0.start <= time && time < $0.limit } ? nil : own.time - time
+      }
       guard let offset = median(of: differences), let stepSeconds else { continue }
       let noise = Self.minOffsetSteps * max(stepSeconds, account.heartbeat?.stepSeconds ?? 0)
       // A difference in only some steps is a delay.

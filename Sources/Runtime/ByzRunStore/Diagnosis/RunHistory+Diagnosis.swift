@@ -12,9 +12,10 @@ package struct AccountReader: Sendable {
   private let directory: RunDirectory
   private let quorums: Quorums
 
-  package init(of node: NodeID, in directory: RunDirectory, _ quorums: Quorums) {
+  /// - Parameter bytes: see `RunDirectory.eventReader`.
+  package init(of node: NodeID, in directory: RunDirectory, _ quorums: Quorums, last bytes: Int? = nil) {
     account = NodeAccount(of: node)
-    lines = directory.eventReader(of: node)
+    lines = directory.eventReader(of: node, last: bytes)
     self.directory = directory
     self.quorums = quorums
   }
@@ -32,8 +33,8 @@ package struct AccountReader: Sendable {
 }
 
 extension RunDirectory {
-  package func readAccount(of node: NodeID, in topology: Topology) -> NodeAccount {
-    var reader = AccountReader(of: node, in: self, topology.quorums)
+  package func readAccount(of node: NodeID, in topology: Topology, last bytes: Int? = nil) -> NodeAccount {
+    var reader = AccountReader(of: node, in: self, topology.quorums, last: bytes)
     reader.update()
     return reader.account
   }

@@ -116,8 +116,8 @@ extension RunDirectory {
   /// A process ignores this signal until it watches for it.
   package static let injectionSignal = SIGURG
 
-  /// A reader of the events of `node`. Of a large file, it skips the oldest.
-  package func eventReader(of node: NodeID) -> TailReader {
-    TailReader(path: path(of: .events, node), beneath: root, atMost: 2 * NodeFile.trimmedSize, last: 1 << 20)
+  /// A reader of the events of `node`. It skips all but the last `bytes`, by default a mebibyte.
+  package func eventReader(of node: NodeID, last bytes: Int? = nil) -> TailReader {
+    TailReader(path: path(of: .events, node), beneath: root, atMost: 2 * NodeFile.trimmedSize, last: bytes ?? 1 << 20)
   }
 }

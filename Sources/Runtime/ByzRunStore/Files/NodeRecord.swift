@@ -53,8 +53,9 @@ package final class NodeRecord {
   /// The history of the node's previous processes, read from its metrics file.
   package let earlierProcesses: ProcessHistory
   private let earlierStep: Int
-  /// Whether this is a site's node whose previous process was stopped in an orderly way.
-  private let wasStopped: Bool
+  /// Whether this is a site's node whose previous process was stopped in an orderly way. That explains only one
+  /// generation.
+  private var wasStopped: Bool
   /// Whether the site still resumes the run. The node may complete the one step that was under way at the stop.
   package var isResuming: Bool { wasStopped && quorumsUsed <= 1 }
   package var step: Int { known.step }
@@ -141,6 +142,7 @@ package final class NodeRecord {
   /// Sites resume a run by such claims, which then say nothing about any node.
   package func note(generation: Int, claimants: [NodeID]) {
     write(.entered(generation: generation, step: step, claimants: isResuming ? [] : claimants))
+    wasStopped = false
   }
 
   /// Writes the counts that must survive a restart, if they have changed.

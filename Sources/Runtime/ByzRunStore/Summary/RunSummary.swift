@@ -333,7 +333,7 @@ struct SummaryBuilder {
     var missed: [String: [NodeID]] = [:]
     for (node, reader) in history.accountReaders {
       var planned = topology.faults[node]?.failures ?? []
-      for (failure, _) in reader.account.failures {
+      for (failure, _, _) in reader.account.failures {
         if let index = planned.firstIndex(of: failure) { planned.remove(at: index) }
       }
       for failure in planned { missed[failure.description, default: []].append(node) }

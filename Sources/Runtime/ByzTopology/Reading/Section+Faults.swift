@@ -66,8 +66,10 @@ struct FaultValues {
   mutating func resolve(in quorums: Quorums, placements: [NodeID: NodePlacement]) {
     for entry in entries {
       for node in nodes(of: entry, in: quorums, placements) {
-        let earlier = entriesOfNodes[node, default: []].filter { $0.source == entry.source && $0.source != .assignment }
-        entriesOfNodes[node] = entry.fault == nil ? nil : earlier + [entry]
+        let addsUp =
+          entry.fault != nil && entry.source != .assignment && entry.source == entriesOfNodes[node]?.last?.source
+        if !addsUp { entriesOfNodes[node] = nil }
+        if entry.fault != nil { entriesOfNodes[node, default: []].append(entry) }
       }
     }
   }

@@ -85,8 +85,8 @@ struct ManifestsCommand: Command {
     let attacking = nodes.filter { site != nil && overrides.faults.isEmpty && described.faults[$0] != nil }
     try require(
       attacking.isEmpty,
-      "\(path): faults: your nodes would attack or fail: \(attacking.map(\.description).joined(separator: ", ")); remove "
-        + "these faults, or confirm a test with --fault")
+      "\(path): faults: your nodes would attack or fail: \(attacking.map(\.description).joined(separator: ", ")); "
+        + "remove these faults, or confirm a test with --fault")
     try checkingUsage { try Ledger.admit(described.training.privacy) }
     let topology = try checkingUsage { try consent.permit(described, for: nodes, from: path) }
     settings.programs = try checkingUsage(of: path) {

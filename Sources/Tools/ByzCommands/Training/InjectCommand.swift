@@ -56,6 +56,7 @@ struct InjectCommand: Command {
     if failure.step > 0 { try wait(for: failure.step) }
     let injections = try targets.map { try Injection(of: failure, into: $0, in: directory) }
     for injection in injections { try injection.begin() }
+    if failure.kind == .restart { note("waiting until the launcher has started \(nodeRanges(targets)) again") }
     let lines = try zip(targets, injections).map { "\($0): injected \(failure) (process \(try $1.awaitProcess()))\n" }
     return try finish(printing: lines.joined())
   }
