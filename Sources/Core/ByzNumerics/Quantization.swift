@@ -1,35 +1,85 @@
 import CKernels
 
-/// The format of a vector with 8 or 4 bits for each element: blocks of 128 integers with a common scale, followed by
-/// the elements that stay floats. `byz_quantize` defines the bytes.
+/// The format of a vector whose large tensors have 8 or 4 bits for each element.
+///
+/// Such a tensor is stored as blocks of 128 integers with a common scale, whose bytes `byz_quantize` defines. Its last
+/// block is padded, so that no block spans two tensors, which may differ much in scale. All other elements stay floats,
+/// also any that follow the tensors.
 ///
 /// With 4 bits, one large element would round all others of its block to zero. So the block is rotated first, by random
 /// signs and a Hadamard transform (Suresh et al., "Distributed Mean Estimation with Limited Communication", ICML 2017).
 ///
 /// Rounding is to the nearest, and is stateless. Error feedback and stochastic rounding would send small coordinates
 /// in bursts, which robust rules remove as outliers.
-package struct Quantization: Hashable, Sendable {
-  let bits: Int32
+package struct Quantization: Equatable, Sendable {
+  /// Consecutive elements that are stored alike.
+  fileprivate struct Segment: Equatable {
+    let elements: Range<Int>
+    /// Where its bytes begin.
+    let offset: Int
+    let isRounded: Bool
+
+    /// Where the float at `index` is stored.
+    func offset(ofFloat index: Int) -> Int { offset + 4 * (index - elements.lowerBound) }
+  }
+
+  fileprivate let bits: Int32
   /// The training step, which seeds the random signs of the rotation.
-  let step: UInt64
-  /// How many of the last elements stay floats.
-  var exactCount: Int
+  package var step: Int
+  /// In order, and without gaps. The last one has floats, and no end.
+  fileprivate let segments: [Segment]
 
   package static let blockLength = Int(byz_quantized_block)
 
-  /// - Parameter bits: 8 or 4.
-  package init(bits: Int, step: Int, exactCount: Int = 0) {
+  /// - Parameters:
+  ///   - bits: 8 or 4.
+  ///   - step: the training step.
+  ///   - tensors: the elements of each tensor to round, in ascending order.
+  package init(bits: Int, step: Int, rounding tensors: [Range<Int>]) {
     precondition(bits == 8 || bits == 4, "there is no format with \(bits) bits")
     self.bits = Int32(bits)
-    self.step = UInt64(truncatingIfNeeded: step)
-    self.exactCount = exactCount
+    self.step = step
+    var segments: [Segment] = []
+    var start = 0
+    var offset = 0
+    for tensor in tensors {
+      segments.append(Segment(elements: start..<tensor.lowerBound, offset: offset, isRounded: false))
+      offset += 4 * (tensor.lowerBound - start)
+      segments.append(Segment(elements: tensor, offset: offset, isRounded: true))
+      offset += (tensor.count + Self.blockLength - 1) / Self.blockLength * byz_block_bytes(Int32(bits))
+      start = tensor.upperBound
+    }
+    self.segments = segments + [Segment(elements: start..<Int.max, offset: offset, isRounded: false)]
   }
 
-  /// The size in bytes of a vector with `count` elements.
-  package func byteCount(elements count: Int) -> Int { blockBytes(elements: count) + 4 * exactCount }
+  /// The minimum length of a vector in this format: the end of its last rounded tensor.
+  var minCount: Int { segments[segments.count - 1].elements.lowerBound }
 
-  fileprivate func blockBytes(elements count: Int) -> Int {
-    (count - exactCount + Self.blockLength - 1) / Self.blockLength * byz_block_bytes(bits)
+  /// The size in bytes of a vector with `count` elements, which include all rounded ones.
+  package func byteCount(elements count: Int) -> Int { segments[segments.count - 1].offset(ofFloat: count) }
+
+  /// The elements of each block.
+  package var blocks: [Range<Int>] {
+    segments.filter(\.isRounded).map(\.elements).flatMap { tensor in
+      stride(from: tensor.lowerBound, to: tensor.upperBound, by: Self.blockLength).map {
+        $0..<min($0 + Self.blockLength, tensor.upperBound)
+      }
+    }
+  }
+
+  /// Calls `body` for each segment that overlaps `range`, with the elements that both have.
+  fileprivate func forEachSegment(in range: Range<Int>, _ body: (Segment, Range<Int>) -> Void) {
+    // Rules decode short ranges, and a model can have hundreds of tensors. So find the first by bisection.
+    var first = 0
+    var last = segments.count - 1
+    while first < last {
+      let middle = (first + last) / 2
+      if segments[middle].elements.upperBound > range.lowerBound { last = middle } else { first = middle + 1 }
+    }
+    for segment in segments[first...] {
+      guard segment.elements.lowerBound < range.upperBound else { break }
+      body(segment, range.clamped(to: segment.elements))
+    }
   }
 }
 
@@ -37,16 +87,22 @@ extension Vector {
   /// This vector in `format`, or as floats if that is nil. A block becomes NaNs if an element of it is not finite, or
   /// too large for a scale of 2^100.
   ///
-  /// - Precondition: the vector has at least the exact elements of `format`.
+  /// - Precondition: the vector has all elements that `format` rounds.
   package func quantized(as format: Quantization?) -> Vector {
     guard let format else { return decoded }
     if format == quantization { return self }
-    let length = count - format.exactCount
+    precondition(count >= format.minCount, "\(count) elements are too few for a format of \(format.minCount)")
     let (memory, owner) = Self.allocate(format.byteCount(elements: count))
+    let step = UInt64(truncatingIfNeeded: format.step)
     decoded.withUnsafeBufferPointer { elements in
-      byz_quantize(byz_best_instructions(), format.bits, format.step, elements.baseAddress, length, memory)
-      UnsafeMutableRawBufferPointer(start: memory + format.blockBytes(elements: count), count: 4 * format.exactCount)
-        .copyMemory(from: UnsafeRawBufferPointer(UnsafeBufferPointer(rebasing: elements[length...])))
+      format.forEachSegment(in: 0..<count) { segment, range in
+        guard let source = elements.baseAddress?.advanced(by: range.lowerBound) else { return }
+        if segment.isRounded {
+          byz_quantize(byz_best_instructions(), format.bits, step, source, range.count, memory + segment.offset)
+        } else {
+          (memory + segment.offset).copyMemory(from: source, byteCount: 4 * range.count)
+        }
+      }
     }
     return Vector(at: memory, count: count, quantization: format, owner: owner)
   }
@@ -61,20 +117,34 @@ extension Vector {
 
   /// Writes the elements in `range` to `target`.
   package func decode(_ range: Range<Int>, to target: UnsafeMutablePointer<Float>) {
-    let length = count - (quantization?.exactCount ?? count)
-    let rounded = range.clamped(to: 0..<length)
-    let exact = range.clamped(to: length..<count)
-    if let format = quantization {
-      byz_dequantize(byz_best_instructions(), format.bits, format.step, base, rounded.lowerBound, rounded.count, target)
+    guard let format = quantization else {
+      return UnsafeMutableRawPointer(target).copyMemory(from: base + 4 * range.lowerBound, byteCount: 4 * range.count)
     }
-    UnsafeMutableRawPointer(target + rounded.count)
-      .copyMemory(from: base + storedBytes.count - 4 * (count - exact.lowerBound), byteCount: 4 * exact.count)
+    let step = UInt64(truncatingIfNeeded: format.step)
+    format.forEachSegment(in: range) { segment, part in
+      let target = target + (part.lowerBound - range.lowerBound)
+      if segment.isRounded {
+        let start = part.lowerBound - segment.elements.lowerBound
+        byz_dequantize(byz_best_instructions(), format.bits, step, base + segment.offset, start, part.count, target)
+      } else {
+        UnsafeMutableRawPointer(target)
+          .copyMemory(from: base + segment.offset(ofFloat: part.lowerBound), byteCount: 4 * part.count)
+      }
+    }
   }
 
-  /// `isFinite` of a quantized vector, without decoding it.
+  /// `isFinite` of a quantized vector, without decoding its blocks.
   func isFinite(as format: Quantization) -> Bool {
-    stride(from: 0, to: format.blockBytes(elements: count), by: byz_block_bytes(format.bits))
-      .allSatisfy { byz_block_scale(base + $0).isFinite } && decoding(count - format.exactCount..<count).isFinite
+    var isFinite = true
+    format.forEachSegment(in: 0..<count) { segment, range in
+      guard isFinite else { return }
+      guard segment.isRounded else { return isFinite = decoding(range).isFinite }
+      isFinite = stride(from: 0, to: range.count, by: Quantization.blockLength).allSatisfy { start in
+        let block = start / Quantization.blockLength
+        return byz_block_scale(base + segment.offset + block * byz_block_bytes(format.bits)).isFinite
+      }
+    }
+    return isFinite
   }
 }
 

@@ -93,15 +93,14 @@ extension Vector {
 
 extension Vector {
   /// The elements in `range`, in shared memory if possible. A part of a quantized vector is a decoded copy, unless it
-  /// is the whole vector or exactly its quantized blocks.
+  /// begins the vector and has all of its rounded elements.
   package func part(_ range: Range<Int>) -> Vector {
     precondition(range.lowerBound >= 0 && range.upperBound <= count, "\(range) is not a part of \(count) elements")
     guard range.count < count else { return self }
-    guard var format = quantization else {
+    guard let format = quantization else {
       return Vector(at: base + 4 * range.lowerBound, count: range.count, owner: self)
     }
-    guard range == 0..<count - format.exactCount else { return decoding(range) }
-    format.exactCount = 0
+    guard range.lowerBound == 0, range.count >= format.minCount else { return decoding(range) }
     return Vector(at: base, count: range.count, quantization: format, owner: self)
   }
 

@@ -141,9 +141,7 @@ struct DirectionSearch: Sendable {
 
   /// `vector` as its receiver sees it: quantized if the run quantizes, and otherwise unchanged.
   private func rounded(_ vector: Vector, among others: Others) -> Vector {
-    let bits = configuration.training.precision.bits
-    return configuration.isQuantized
-      ? vector.quantized(as: Quantization(bits: bits, step: others.observed.step)) : vector
+    vector.quantized(as: configuration.quantization(at: others.observed.step))
   }
 
   /// Changes the attackers' `forgeries` so that their rounding, and that of the servers' increment, goes along
@@ -160,9 +158,7 @@ struct DirectionSearch: Sendable {
     let context = context(of: others)
     let f = configuration.quorums.workers.byzantine
     let errors = forgeries.map { rounded($0, among: others).adding(-1, times: $0) }
-    let blocks = stride(from: 0, to: direction.count, by: Quantization.blockLength).map {
-      $0..<min($0 + Quantization.blockLength, direction.count)
-    }
+    let blocks = configuration.quantization(at: step)?.blocks ?? []
     var best = forgeries.map(\.elements)
     var damages = blocks.map { _ in -Float.infinity }
     for attempt in 0...tries {

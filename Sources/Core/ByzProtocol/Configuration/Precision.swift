@@ -16,6 +16,21 @@ package enum Precision: String, CaseIterable, Sendable {
 
   /// How many quantized vectors are about as large as a model.
   package var vectorsPerModel: Int { 32 / bits }
+
+  /// Smaller tensors stay floats. They save few bytes, and often mix scales, as the coefficients of a regression do.
+  package static let minRoundedElements = 1024
+
+  /// The format of vectors that begin with `tensors`, in step 0; nil for floats.
+  func quantization(of tensors: [ParameterShape]) -> Quantization? {
+    guard self != .float32 else { return nil }
+    var rounded: [Range<Int>] = []
+    var start = 0
+    for tensor in tensors {
+      if tensor.count >= Self.minRoundedElements { rounded.append(start..<start + tensor.count) }
+      start += tensor.count
+    }
+    return Quantization(bits: bits, step: 0, rounding: rounded)
+  }
 }
 
 extension ProtocolConfiguration {
@@ -25,13 +40,14 @@ extension ProtocolConfiguration {
   /// The format of the increment of `step`; nil for floats. Statistics stay floats, since rounding
   /// would undo the small changes of running means and counters.
   package func quantization(at step: Int) -> Quantization? {
-    isQuantized ? Quantization(bits: training.precision.bits, step: step, exactCount: statistics) : nil
+    var format = firstQuantization
+    format?.step = step
+    return format
   }
 
   /// The format in which a vector of `kind` travels; nil for floats. A momentum's weight stays a float, too.
   package func quantization(of kind: VectorKind, at step: Int) -> Quantization? {
-    guard kind == .momentum, isQuantized else { return nil }
-    return Quantization(bits: training.precision.bits, step: step, exactCount: statistics + (isWeighted ? 1 : 0))
+    kind == .momentum ? quantization(at: step) : nil
   }
 
   /// The vector in which a `momentum` of d elements travels.
@@ -49,7 +65,8 @@ extension ProtocolConfiguration {
   /// The size of an increment, or in a run without them that of a model.
   package var incrementBytes: Int { quantization(at: 0)?.byteCount(elements: dimension) ?? 4 * dimension }
 
-  /// The maximum number of increments that are together smaller than a model. A worker that needs more gets the model.
+  /// The maximum number of increments that are together smaller than a large model. A worker that needs more gets the
+  /// model.
   package var maxIncrementsInReply: Int { training.precision.vectorsPerModel - 1 }
 
   /// How many increments a node keeps of one server: enough for the longest reply for each of the last R steps.
@@ -66,7 +83,10 @@ extension ProtocolConfiguration {
     Vector(uninitialized: dimension) { result in
       guard let target = result.baseAddress else { return }
       increment.decode(0..<dimension, to: target)
-      model.withUnsafeBufferPointer { for index in 0..<dimension - statistics { target[index] += $0[index] } }
+      model.withUnsafeBufferPointer { model in
+        // Adding 0 would turn -0 into 0, and so change the bits of a tensor that no worker trains.
+        for index in trained { target[index] = target[index] == 0 ? model[index] : target[index] + model[index] }
+      }
     }
   }
 }
@@ -76,7 +96,8 @@ extension FieldDeclaration<TrainingParameters> {
     choice(
       "precision", of: Precision.allCases.map(\.rawValue), scope: .shared,
       "The number format of momentums, and of the changes by which servers update their models. `int8` sends about a "
-        + "quarter of the bytes, and `int4` an eighth. Both need the protocol `agreed`.",
+        + "quarter of the bytes, and `int4` an eighth. Tensors with fewer than \(Precision.minRoundedElements) numbers "
+        + "are not rounded. Both need the protocol `agreed`.",
       name: { $0.precision.rawValue }, take: { $1.precision = Precision(rawValue: $0) ?? .float32 })
   }
 }

@@ -48,6 +48,8 @@ package struct ProtocolConfiguration: Sendable {
   package let hasCustomRule: Bool
   /// The trained tensors, in the order of a vector.
   package let tensors: [ParameterShape]
+  /// The format of the quantized vectors of step 0; nil for floats.
+  let firstQuantization: Quantization?
   /// The run's seed, for randomized rules.
   package let seed: UInt64
   /// Who runs the workers' training loops.
@@ -82,6 +84,7 @@ package struct ProtocolConfiguration: Sendable {
     isWeighted = rule.isWeighted
     hasCustomRule = CustomFunction(rule.specification.rule) != nil
     self.tensors = tensors
+    firstQuantization = training.precision.quantization(of: tensors)
     self.seed = seed
     self.loop = loop
     self.work = work ?? WorkSize(batch: training.batch, localSteps: training.localSteps)
