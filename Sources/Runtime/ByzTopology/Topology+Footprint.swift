@@ -98,7 +98,7 @@ extension Topology {
     // Servers with equal models send only their hashes.
     let gathered = agreesOnInputs ? 0 : otherServers
     // Two stages of the aggregate, and the new model.
-    let results = 3 + (training.momentum?.location == .server ? 1.0 : 0)
+    let results = 3 + Double(training.optimizerVectors(at: .server))
     var counts = Footprint()
     // The next momentums can arrive while those of a step are measured, and the models of a gather before it.
     counts.received = 2 * workers * travelling + gathered
@@ -144,7 +144,7 @@ extension Topology {
   }
 
   private func countCheckpoints(of role: Role, in counts: inout Footprint) {
-    let momentum = training.momentum?.location == (role == .server ? .server : .worker) ? 1.0 : 0
+    let momentum = Double(training.optimizerVectors(at: role == .server ? .server : .worker))
     let periodic = Double(settings.checkpointEvery > 0 ? (training.steps - 1) / settings.checkpointEvery : 0)
     let keepsBest = role == .server && settings.keptBestModels > 0
     let evaluations = keepsBest ? Double((training.steps - 1) / training.evaluateEvery) : 0

@@ -22,13 +22,10 @@ extension Topology {
     if hasWorkspace {
       let hasCommonData = model.dataPath != model.source.directory
       let data = [node, hasCommonData ? nil : client].compactMap { $0.flatMap { nodes[$0]?.dataPath } }.first
-      let momentum = training.momentum.flatMap {
-        $0.location == .server && $0.form == .classical ? $0.coefficient : nil
-      }
       let app = client.map {
         FlowerContext(
           scripts: model.source.scripts, workers: quorums.workers.indexLimit, worker: $0.index,
-          randomStream: $0 == node ? $0.index : 0, serverMomentum: momentum ?? 0, isWeighted: rule.isWeighted)
+          randomStream: $0 == node ? $0.index : 0, training: training, isWeighted: rule.isWeighted)
       }
       let path = node.map(hasData) == false ? nil : data ?? model.dataPath
       options.workspace = Workspace(data: path, maxMegabytes: launch.maxMegabytes, app: app)

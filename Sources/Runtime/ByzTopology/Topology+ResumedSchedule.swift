@@ -4,10 +4,11 @@ import Foundation
 /// What becomes of the learning rate and of the defaults when a run with this topology is resumed.
 extension Topology {
   /// The assignments, as in `--set`, that continue the run unless the user chooses others. A field that has the default
-  /// of the run's length follows another length, and any other keeps its value.
+  /// of the run's length follows another length, and any other keeps its value. So does the momentum, which the
+  /// workers' checkpoints continue.
   package var continuedFields: [String] {
     let fitted = ProgramDefault.ofLength.filter { field in
-      with { $0.leftToProgram.insert(field) }.with { $0.fitDefaultsToLength() } == self
+      field != .momentumCoefficient && with { $0.leftToProgram.insert(field) }.with { $0.fitDefaultsToLength() } == self
     }
     let cooldown = training.cooldownSteps == training.defaultCooldownSteps ? "null" : "\(training.cooldownSteps)"
     return fitted.map { "\($0.rawValue)=null" } + ["training.cooldown_steps=\(cooldown)"]

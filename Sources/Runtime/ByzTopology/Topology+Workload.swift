@@ -18,11 +18,16 @@ extension Topology {
 
   /// Why a synchronous run cannot check this model; nil if it can, and in other protocols.
   var filterProblem: String? {
-    guard isSynchronous, model.hasOwnOptimizer || model.usesStatistics else { return nil }
+    let isAdaptive = training.momentum?.form.isAdaptive == true
+    guard isSynchronous, model.hasOwnOptimizer || isAdaptive || model.usesStatistics else { return nil }
     let reason =
-      model.hasOwnOptimizer
-      ? "check models by the learning rate, which a program with its own optimizer does not use"
-      : "check only trained tensors, and this model also has others, such as running means"
+      if model.hasOwnOptimizer {
+        "check models by the learning rate, which a program with its own optimizer does not use"
+      } else if isAdaptive {
+        "expect a step to be as long as the learning rate times a momentum, and those of Adam and Yogi are not"
+      } else {
+        "check only trained tensors, and this model also has others, such as running means"
+      }
     return "the filters of a synchronous run \(reason); use protocol: agreed"
   }
 

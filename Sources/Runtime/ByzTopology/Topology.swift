@@ -167,9 +167,12 @@ package enum ProgramDefault: String, CaseIterable, Sendable {
   case learningRate = "training.learning_rate", evaluateEvery = "training.evaluate_every"
   case gatherEvery = "training.gather_every", checkpointEvery = "checkpoint.every"
   case memoryCheckEvery = "quorum.memory_check_every", graceShare = "quorum.grace_share"
+  case momentumCoefficient = "training.momentum.coefficient"
 
   /// Those that follow from the number of steps.
-  static let ofLength: [Self] = [.evaluateEvery, .gatherEvery, .memoryCheckEvery, .checkpointEvery, .graceShare]
+  static let ofLength: [Self] = [
+    .evaluateEvery, .gatherEvery, .memoryCheckEvery, .checkpointEvery, .graceShare, .momentumCoefficient,
+  ]
 }
 
 private struct ComparableWorkload: Sendable, Equatable {
@@ -287,6 +290,11 @@ extension Topology {
     if leftToProgram.contains(.memoryCheckEvery), agreesOnInputs {
       // A short run would end before a restarted server's memory is repaired, and loses little if it is cleared.
       settings.memoryCheckEvery = training.steps < 500 ? training.fiftieth : long.settings.memoryCheckEvery
+    }
+    if leftToProgram.contains(.momentumCoefficient), let momentum = training.momentum,
+      momentum.form == .dampened, momentum.location == .worker
+    {
+      training.momentum?.coefficient = Momentum.defaultCoefficient(steps: training.steps)
     }
     if leftToProgram.contains(.graceShare) {
       settings.graceShare = ProtocolSettings(kind: keepsServersInStep ? protocolKind : .paper).graceShare

@@ -1,3 +1,4 @@
+import ByzProtocol
 import ByzSchema
 import ByzText
 
@@ -81,20 +82,23 @@ package struct FlowerContext: Encodable, Hashable, Sendable {
   let workers, worker: Int
   /// Decides, with the seed, what the client draws while it is loaded. All servers must draw the same initial model.
   let randomStream: Int
-  /// The coefficient of the classical momentum at the servers, which replaces that of FedAvgM; 0 without one.
-  let serverMomentum: Double
+  /// The optimizer at the servers, which replaces that of FedAvgM, FedAdam or FedYogi. The momentum is nil without one.
+  let serverMomentum: Momentum?
+  let serverLearningRate: Double
   /// Whether the rule takes the app's weights.
   let isWeighted: Bool
 
   package init(
-    scripts: FlowerScripts?, workers: Int, worker: Int, randomStream: Int, serverMomentum: Double, isWeighted: Bool
+    scripts: FlowerScripts?, workers: Int, worker: Int, randomStream: Int, training: TrainingParameters,
+    isWeighted: Bool
   ) {
     server = scripts?.server
     client = scripts?.client
     self.workers = workers
     self.worker = worker
     self.randomStream = randomStream
-    self.serverMomentum = serverMomentum
+    serverMomentum = training.momentum?.location == .server ? training.momentum : nil
+    serverLearningRate = training.learningRate.initial
     self.isWeighted = isWeighted
   }
 }

@@ -97,8 +97,8 @@ package struct ProtocolConfiguration: Sendable {
   }
 
   /// How many elements of optimizer state follow the model in a gather's vector. Servers that agree on inputs append
-  /// their momentum, so that a gather repairs that of a restarted server.
-  package var gatheredStateCount: Int { agreesOnInputs && training.momentum?.location == .server ? trained.count : 0 }
+  /// their momentum and any second moment, so that a gather repairs those of a restarted server.
+  package var gatheredStateCount: Int { agreesOnInputs ? training.optimizerVectors(at: .server) * trained.count : 0 }
 
   /// Where the trained parameters are in any vector.
   package var trained: Range<Int> { 0..<dimension - statistics }

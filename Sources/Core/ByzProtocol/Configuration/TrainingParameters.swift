@@ -18,44 +18,6 @@ package struct LearningRate: Hashable, Sendable {
   }
 }
 
-/// How gradients accumulate over steps. The momentum m is zero before the first step.
-///
-/// The papers on robust aggregation prove their guarantees for momentum at the workers, which reduces the variance of
-/// the rule's inputs. Momentum at the server is the outer optimizer of FedAvgM and DiLoCo.
-package struct Momentum: Hashable, Sendable {
-  package enum Form: String, CaseIterable, Sendable {
-    /// m <- beta m + (1 - beta) g; m is used (RESAM: Farhadkhani et al., ICML 2022, algorithm 1).
-    case dampened
-    /// m <- beta m + g; m is used (El-Mhamdi et al., ICLR 2021, section 2.3). At equal eta, steps are up to 1 / (1 -
-    /// beta) times as long.
-    case classical
-    /// m <- beta m + g; g + beta m is used: Nesterov's momentum, expressed at the point where the gradient was taken
-    /// (Sutskever et al., "On the importance of initialization and momentum in deep learning", ICML 2013, section 2).
-    case nesterov
-  }
-
-  package enum Location: String, CaseIterable, Sendable {
-    /// Each worker has a momentum of its gradients.
-    case worker
-    /// Each server has a momentum of the aggregates that it computes.
-    case server
-  }
-
-  /// The momentum of topologies that do not mention it.
-  package static let `default` = Momentum(coefficient: 0.9, form: .dampened)
-
-  /// beta, from 0 to below 1.
-  package let coefficient: Double
-  package let form: Form
-  package let location: Location
-
-  package init(coefficient: Double, form: Form, at location: Location = .worker) {
-    self.coefficient = coefficient
-    self.form = form
-    self.location = location
-  }
-}
-
 /// How often a worker draws each of its examples.
 package enum Balance: String, CaseIterable, Sendable {
   /// All examples equally often.
@@ -138,6 +100,12 @@ package struct TrainingParameters: Hashable, Sendable {
 
   /// The number of gradients that a worker computes in the whole run.
   package var gradientCount: Int { steps * localSteps }
+
+  /// How many vectors of optimizer state a node at `location` keeps: a momentum, and perhaps a second moment.
+  package func optimizerVectors(at location: Momentum.Location) -> Int {
+    guard let momentum, momentum.location == location else { return 0 }
+    return momentum.form.isAdaptive ? 2 : 1
+  }
 
   /// The cooldown of a topology that does not mention one, unless workers have their own optimizer.
   package var defaultCooldownSteps: Int { gradientCount / 2 }
@@ -254,42 +222,6 @@ extension FieldDeclaration<TrainingParameters> {
         training.learningRate = LearningRate(
           initial: initial.number(in: .positive, defaultValue: 1),
           decaySteps: decay.value.map { _ in decay.number(in: .positive, defaultValue: 1) })
-      })
-  }
-
-  /// With `at: none`, the other fields are checked but have no effect, so that one `--set` can switch momentum off.
-  fileprivate static var momentum: Self {
-    FieldDeclaration(
-      "momentum", scope: .shared,
-      "Workers send a moving average m of their gradients g, which has less noise for attackers to hide in. "
-        + "With the `coefficient` b, the form `dampened` computes `m = b m + (1 - b) g`, and `classical` computes "
-        + "`m = b m + g`. `nesterov` does the latter, but uses `g + b m`. `at: server` averages only after the "
-        + "aggregation, as FedAvgM does. `at: none` turns momentum off, which is the default for programs with their "
-        + "own optimizer.",
-      schema: .mapping([
-        "coefficient": .number(in: .belowOne), "form": .choice(of: Momentum.Form.allCases.map(\.rawValue)),
-        "at": .choice(of: Momentum.Location.allCases.map(\.rawValue) + ["none"]),
-      ]),
-      yaml: { training in
-        training.momentum.map {
-          "{coefficient: \($0.coefficient), form: \($0.form.rawValue), at: \($0.location.rawValue)}"
-        } ?? "{at: none}"
-      },
-      digest: { training in
-        training.momentum.map { momentum in
-          let location = momentum.location == .worker ? "" : " at \(momentum.location.rawValue)"
-          return "\(momentum.form.rawValue) \(momentum.coefficient)\(location)"
-        } ?? "none"
-      },
-      read: { field, training in
-        let section = Section<String>(field, known: ["coefficient", "form", "at"])
-        let defaultValue = Momentum.default
-        let coefficient = section["coefficient"].number(in: .belowOne, defaultValue: defaultValue.coefficient)
-        let form = section["form"].choice(of: Momentum.Form.self) ?? defaultValue.form
-        let locations: [(name: String, choice: Momentum.Location?)] =
-          Momentum.Location.allCases.map { ($0.rawValue, $0) } + [("none", nil)]
-        let location: Momentum.Location? = section["at"].choice(of: locations) ?? .some(defaultValue.location)
-        training.momentum = location.map { Momentum(coefficient: coefficient, form: form, at: $0) }
       })
   }
 }

@@ -257,7 +257,7 @@ extension Ending {
     let newest = machine?.checkpoints.last
     let checkpoint = Checkpoint(
       step: lastStep, model: model, momentum: newest?.momentum ?? restored?.momentum,
-      aggregate: newest?.aggregate ?? restored?.aggregate)
+      secondMoment: newest?.secondMoment ?? restored?.secondMoment, aggregate: newest?.aggregate ?? restored?.aggregate)
     lastCheckpoint = checkpoint
     return [.save(checkpoint)]
   }

@@ -85,17 +85,19 @@ extension ServerMachine {
 
   /// The server's vector for a gather: the `updated` model, followed by the optimizer's state if gathers include that.
   func appendingOptimizerState(to updated: Vector) -> Vector {
-    guard configuration.gatheredStateCount > 0, let state = recursion.state else { return updated }
-    return updated.joined(with: state)
+    guard configuration.gatheredStateCount > 0 else { return updated }
+    return [recursion.state, recursion.secondMoment].compactMap(\.self).reduce(updated) { $0.joined(with: $1) }
   }
 
   /// Continues with the optimizer's state in the `result` of a gather, if there is any, and returns the model in it.
   ///
-  /// Both are copies. A part would keep all of `result` alive, and could not move to a disk.
+  /// All are copies. A part would keep all of `result` alive, and could not move to a disk.
   mutating func takeOptimizerState(from result: Vector) -> Vector {
     guard configuration.gatheredStateCount > 0 else { return result }
-    let state = result.decoding(configuration.dimension..<result.count)
-    recursion = MomentumRecursion(configuration.training, at: .server, state: state)
+    let stateEnd = configuration.dimension + configuration.trained.count
+    recursion = MomentumRecursion(
+      configuration.training, at: .server, state: result.decoding(configuration.dimension..<stateEnd),
+      secondMoment: result.decoding(stateEnd..<result.count))
     return result.decoding(0..<configuration.dimension)
   }
 
@@ -168,7 +170,9 @@ extension ServerMachine {
     self.step = step
     self.model = model
     aggregated?.sample = nil
-    let checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: ruleMemory.saved)
+    let checkpoint = Checkpoint(
+      step: step, model: model, momentum: recursion.state, secondMoment: recursion.secondMoment,
+      aggregate: ruleMemory.saved)
     recentCheckpoints = recentCheckpoints.filter { $0.step >= oldestKept && $0.step < step } + [checkpoint]
     resumption.discard(upTo: step)
     inputs.momentums.inbox.want(step)

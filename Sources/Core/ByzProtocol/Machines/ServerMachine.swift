@@ -48,8 +48,8 @@ package struct ServerMachine: TrainingMachine {
   var aggregated: (contributors: [NodeID], selected: [NodeID], sample: AggregationSample?)?
   /// The state that the aggregation rule carries from step to step.
   package internal(set) var ruleMemory: RuleMemory
-  /// The moving average of the aggregates, if the run applies momentum at the server. Where servers agree on inputs,
-  /// gathers include it.
+  /// The moving averages of the aggregates, if the run applies momentum at the server. Where servers agree on inputs,
+  /// gathers include them.
   var recursion: MomentumRecursion
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
   var recentCheckpoints: [Checkpoint] = []
@@ -147,9 +147,9 @@ package struct ServerMachine: TrainingMachine {
   /// The update: theta <- theta - eta F(momentums), where F is the aggregation rule.
   private mutating func update(with momentums: StepInputs) -> [Action] {
     let rate = Float(configuration.training.rate(at: step))
-    let direction = recursion.update(gradient: aggregate(momentums))
+    let direction = recursion.direction(of: aggregate(momentums), at: step)
     let updated = updatedModel(adding: -rate, times: direction, after: momentums)
-    guard updated.isFinite else {
+    guard updated.isFinite, recursion.secondMoment?.isFinite != false else {
       phase = .diverged
       return [.diverge(step: step)]
     }

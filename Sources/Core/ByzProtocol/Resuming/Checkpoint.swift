@@ -8,13 +8,18 @@ package struct Checkpoint: Sendable {
   package let model: Vector?
   /// The node's momentum m after step t - 1; nil for zeros.
   package let momentum: Vector?
+  /// A server's second moment v after step t - 1, if its optimizer is Adam or Yogi; nil for zeros.
+  package let secondMoment: Vector?
   /// `RuleMemory.saved` of a server, such as its aggregate of step t - 1.
   package let aggregate: Vector?
 
-  package init(step: Int, model: Vector? = nil, momentum: Vector? = nil, aggregate: Vector? = nil) {
+  package init(
+    step: Int, model: Vector? = nil, momentum: Vector? = nil, secondMoment: Vector? = nil, aggregate: Vector? = nil
+  ) {
     self.step = step
     self.model = model
     self.momentum = momentum
+    self.secondMoment = secondMoment
     self.aggregate = aggregate
   }
 }

@@ -64,7 +64,8 @@ extension ServerMachine {
   }
 
   private mutating func resume(from checkpoint: Checkpoint, _ model: Vector) -> [Action] {
-    recursion = MomentumRecursion(configuration.training, at: .server, state: checkpoint.momentum)
+    recursion = MomentumRecursion(
+      configuration.training, at: .server, state: checkpoint.momentum, secondMoment: checkpoint.secondMoment)
     // The rule's other state stays, like that of a server that catches up.
     ruleMemory.saved = checkpoint.aggregate
     aggregated = nil

@@ -6,11 +6,21 @@ struct MomentumRecursion: Sendable {
   private let momentum: Momentum?
   /// The momentum m of the last step; nil, which means zeros, before the first step.
   private(set) var state: Vector?
+  /// The second moment v of an adaptive form; nil means zeros.
+  var secondMoment: Vector?
 
   /// If `training` has no momentum at `location`, `update` returns gradients unchanged.
-  init(_ training: TrainingParameters, at location: Momentum.Location, state: Vector? = nil) {
+  init(_ training: TrainingParameters, at location: Momentum.Location, state: Vector? = nil, secondMoment: Vector? = nil) {
     momentum = training.momentum?.location == location ? training.momentum : nil
     self.state = momentum == nil ? nil : state
+    self.secondMoment = momentum?.form.isAdaptive == true ? secondMoment : nil
+  }
+
+  /// The direction in which a server updates its model in `step`, given the `aggregate` of the workers' momentums.
+  mutating func direction(of aggregate: Vector, at step: Int) -> Vector {
+    let first = update(gradient: aggregate)
+    guard let momentum, momentum.form.isAdaptive else { return first }
+    return adapt(first, to: aggregate, at: step, by: momentum)
   }
 
   /// Returns the vector to use for the gradient `scale` * (`gradient` + `decay` * `parameters`).
@@ -42,8 +52,8 @@ struct MomentumRecursion: Sendable {
       return gradient
     }
     let beta = Float(momentum.coefficient + (1 - weight) * (1 - momentum.coefficient))
-    let next = sum(
-      beta, state, adding: Float(momentum.form == .dampened ? weight * (1 - momentum.coefficient) : weight))
+    let isDampened = momentum.form == .dampened || momentum.form.isAdaptive
+    let next = sum(beta, state, adding: Float(isDampened ? weight * (1 - momentum.coefficient) : weight))
     state = next
     return momentum.form == .nesterov ? sum(beta, next, adding: Float(weight)) : next
   }

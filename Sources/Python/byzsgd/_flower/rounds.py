@@ -16,11 +16,12 @@ from .arrays import Arrays, only_arrays, with_arrays
 from .client import Client
 from .metrics import count_examples, is_usable, set_weight, training_loss, weight_in, with_central_metrics
 from .node import Node
+from .strategies import ServerOptimizer
 
 OTHER_AVERAGE = (
-    "the strategy changes the average of the sites' arrays, as FedAdam, FedYogi, FedMedian, central differential "
-    "privacy and personalised models do, but here the servers combine them into one model: use FedAvg or FedProx, and "
-    "LocalDpMod or Opacus for privacy"
+    "the strategy changes the average of the sites' arrays, as FedAdagrad, FedMedian, central differential privacy "
+    "and personalised models do, but here the servers combine them into one model: use FedAvg, FedProx, FedAvgM, "
+    "FedAdam or FedYogi, and LocalDpMod or Opacus for privacy"
 )
 
 
@@ -41,8 +42,8 @@ class Progress:
         self.weight_key: str | None = None
         # Whether the app's own code can get the clients' results.
         self.reads_replies = False
-        # That of FedAvgM.
-        self.momentum = 0.0
+        # That of FedAvgM, FedAdam or FedYogi.
+        self.optimizer: ServerOptimizer | None = None
         # The average of the last replies, their number, and whether the server is known to have it.
         self.average: Arrays | None = None
         self.replies = 0

@@ -12,6 +12,7 @@ from typing import Any
 from .._errors import ProgramError
 from .._node.secret import site_secret
 from .._node.state_files import saved_states
+from .strategies import ServerOptimizer
 
 # A pair as `flwr run --run-config` takes it, such as lr=0.1 or name="a b".
 _PAIR = re.compile(r"""\s*([^\s=]+)=("(?:[^"\\]|\\.)*"|'[^']*'|\S+)\s*""")
@@ -44,7 +45,9 @@ class Settings:
         self.workers: int = context["workers"]
         self.worker: int = context["worker"]
         self.random_stream: int = context["random_stream"]
-        self.server_momentum: float = context["server_momentum"]
+        self.server_optimizer = ServerOptimizer.of_run(
+            context["server_learning_rate"], context.get("server_momentum", {})
+        )
         self.is_weighted: bool = context["is_weighted"]
         self.server: dict[str, Any] = context.get("server", {})
         self.client: dict[str, Any] = context.get("client", {})

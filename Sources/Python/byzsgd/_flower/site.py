@@ -77,12 +77,13 @@ class Site:
         """The context in which Flower's own loop runs so many rounds of a strategy."""
         for name, count in strategies.node_minimums(strategy):
             self.grid.require(count, name)
-        momentum = strategies.take_momentum(strategy)
-        if self._rounds and self._progress.average and (momentum or self._progress.momentum):
+        optimizer = strategies.take_optimizer(strategy)
+        if self._rounds and self._progress.average and (optimizer or self._progress.optimizer):
             refuse(
-                "the run's servers apply the momentum of FedAvgM in all rounds: start it once, and no other strategy"
+                "the run's servers apply the optimizer of FedAvgM, FedAdam or FedYogi in all rounds: start it once, "
+                "and no other strategy"
             )
-        self._progress.momentum = momentum
+        self._progress.optimizer = optimizer
         self._progress.weight_key = strategies.weight_key(strategy)
         # The code between two strategies gets the results of the first.
         self._progress.reads_replies |= any(strategies.own_methods(strategy)) or self._progress.rounds > 0
@@ -189,7 +190,7 @@ class Site:
         self._progress.average = initial
         self._client.begin(request)
         if not request.stays_at_site:
-            self._check_momentum(node.layout)
+            self._check_optimizer(node.layout)
         if is_shared and request.step == 0 and not self._bridge.initial_model:
             compare_initial(initial, node.model)
         kind = DryRun if request.measures_length else Evaluation if request.stays_at_site else Training
@@ -205,14 +206,14 @@ class Site:
                 "training.aggregation: fedavg"
             )
 
-    def _check_momentum(self, layout: Layout) -> None:
-        if self._progress.momentum not in (0, self._app.settings.server_momentum):
+    def _check_optimizer(self, layout: Layout) -> None:
+        optimizer = self._progress.optimizer
+        if optimizer and optimizer != self._app.settings.server_optimizer:
             raise UnsupportedError(
-                "the strategy is FedAvgM, whose momentum the run's servers must apply: add to the topology "
-                f"training: {{momentum: {{coefficient: {self._progress.momentum}, form: classical, at: server}}}}"
+                f"the strategy has an optimizer, which the run's servers must apply: add to the topology {optimizer}"
             )
-        if self._progress.momentum and layout.has_statistics:
-            warn("unlike Flower's FedAvgM, the run applies no momentum to statistics such as running means")
+        if optimizer and layout.has_statistics:
+            warn("unlike Flower, the run does not apply the strategy's optimizer to statistics such as running means")
 
 
 def compare_initial(own: Arrays, of_servers: Arrays) -> None:

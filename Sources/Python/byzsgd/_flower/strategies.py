@@ -1,9 +1,10 @@
-"""Inspects a strategy: how many nodes it waits for, which of its code reads replies, and its weights."""
+"""Inspects a strategy: how many nodes it waits for, which of its code reads replies, its weights and its optimizer."""
 
 from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from typing import Any
 
 # The names in the Message API, and in the legacy API.
@@ -12,6 +13,7 @@ READING_METHODS = (
     *("aggregate_fit", "fit_metrics_aggregation_fn", "evaluate_metrics_aggregation_fn"),
 )
 AVERAGING_METHODS = "aggregate_train", "aggregate_fit"
+ADAPTIVE_FORMS = {"FedAdam": "adam", "FedYogi": "yogi"}
 NODE_MINIMUMS = (
     *("min_available_nodes", "min_train_nodes", "min_evaluate_nodes"),
     *("min_available_clients", "min_fit_clients", "min_evaluate_clients"),
@@ -87,10 +89,40 @@ def exempt_from_watching(kind: type, name: str) -> None:
     setattr(kind, name, call)
 
 
-def take_momentum(strategy: Any) -> float:
-    """Turns FedAvgM into FedAvg, and returns the momentum that the run's servers must apply instead; 0 for others."""
-    is_fedavgm = any(kind.__name__ == "FedAvgM" and is_of_flower(kind) for kind in type(strategy).mro())
-    if not is_fedavgm or strategy.server_learning_rate != 1:
-        return 0
-    strategy.server_opt = False
-    return strategy.server_momentum
+@dataclass(frozen=True)
+class ServerOptimizer:
+    """What the run's servers do with the average of the replies, in the terms of `training.momentum`."""
+
+    learning_rate: float
+    coefficient: float
+    form: str
+    # Only the forms adam and yogi have these.
+    beta_2: float | None = None
+    tau: float | None = None
+
+    @classmethod
+    def of_run(cls, learning_rate: float, momentum: dict[str, Any]) -> ServerOptimizer:
+        """Reads `Momentum` of Swift. Without one, the servers only scale the average."""
+        form = momentum.get("form", "classical")
+        adaptive = (momentum["beta2"], momentum["tau"]) if form in ADAPTIVE_FORMS.values() else ()
+        return cls(learning_rate, momentum.get("coefficient", 0), form, *adaptive)
+
+    def __str__(self) -> str:
+        """The fields of a topology that choose it."""
+        adaptive = "" if self.tau is None else f", beta_2: {self.beta_2}, tau: {self.tau}"
+        momentum = f"{{coefficient: {self.coefficient}, form: {self.form}, at: server{adaptive}}}"
+        return f"training: {{learning_rate: {self.learning_rate}, momentum: {momentum}}}"
+
+
+def take_optimizer(strategy: Any) -> ServerOptimizer | None:
+    """Turns FedAvgM, FedAdam or FedYogi into FedAvg, and returns what the run's servers must apply instead."""
+    for kind in filter(is_of_flower, type(strategy).mro()):
+        if kind.__name__ == "FedAvgM" and (strategy.server_momentum or strategy.server_learning_rate != 1):
+            strategy.server_opt = False
+            return ServerOptimizer(strategy.server_learning_rate, strategy.server_momentum, "classical")
+        if form := ADAPTIVE_FORMS.get(kind.__name__):
+            # These have no switch. Without methods of their own, they inherit those of FedAvg.
+            for name in set(AVERAGING_METHODS).intersection(vars(kind)):
+                delattr(kind, name)
+            return ServerOptimizer(strategy.eta, strategy.beta_1, form, strategy.beta_2, strategy.tau)
+    return None

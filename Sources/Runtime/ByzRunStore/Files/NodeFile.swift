@@ -52,7 +52,7 @@ package struct NodeFile: Sendable {
   }
   /// The node's state at a step, with a server's model.
   package static let checkpoint = NodeFile(name: "checkpoint-*.safetensors", isLarge: true, audience: .partners) {
-    3 * $0.modelBytes + 1 << 16
+    4 * $0.modelBytes + 1 << 16
   }
   /// One of a server's `BestModels`.
   package static let best = NodeFile(name: "best-*.safetensors", isLarge: true, audience: .partners) {

@@ -7,8 +7,8 @@ import ByzTopology
 import ByzVectorStore
 import Foundation
 
-/// Checkpoints that PyTorch can read. Tensors of the momentum and the last aggregate have the prefixes `momentum.` and
-/// `aggregate.`.
+/// Checkpoints that PyTorch can read. Tensors of the momentum, of the second moment of Adam or Yogi, and of the last
+/// aggregate have the prefixes `momentum.`, `second_moment.` and `aggregate.`.
 extension RunDirectory {
   /// Writes a checkpoint atomically, and deletes old files, or if the disk is full, deletes them first.
   ///
@@ -21,6 +21,7 @@ extension RunDirectory {
     let parts = [
       checkpoint.model.map { Safetensors.TensorGroup(vector: $0, tensors: topology.model.tensors) },
       checkpoint.momentum.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "momentum.") },
+      checkpoint.secondMoment.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "second_moment.") },
       checkpoint.aggregate.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "aggregate.") },
     ].compactMap(\.self)
     try makingRoom(for: node, in: topology) {
@@ -126,9 +127,10 @@ extension RunDirectory {
     let final = node.role == .worker && step == topology.training.steps ? try? finalModel(of: node, in: topology) : nil
     let model = node.role == .server ? try vector(at: file.modelRange(topology.model.tensors)) : final
     let momentum = try file.range(of: trained, prefix: "momentum.").map(vector)
+    let secondMoment = try file.range(of: trained, prefix: "second_moment.").map(vector)
     let aggregate = try file.range(of: trained, prefix: "aggregate.").map(vector)
-    guard [model, momentum, aggregate].allSatisfy({ $0?.isFinite ?? true }) else { throw file.notFinite }
-    return Checkpoint(step: step, model: model, momentum: momentum, aggregate: aggregate)
+    guard [model, momentum, secondMoment, aggregate].allSatisfy({ $0?.isFinite ?? true }) else { throw file.notFinite }
+    return Checkpoint(step: step, model: model, momentum: momentum, secondMoment: secondMoment, aggregate: aggregate)
   }
 
   func openTensors(at path: String) throws(RunDirectoryFailure) -> UntrustedFile {

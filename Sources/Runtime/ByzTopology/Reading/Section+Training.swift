@@ -29,6 +29,12 @@ struct TrainingValues {
         + "\(parameters.cooldownSteps); leave it out, or set it to null, to cool down for half of the run")
   }
 
+  /// Reports a missing learning rate of Adam or Yogi. The defaults are for gradients, and would ruin the model.
+  func checkAdaptiveRate() {
+    guard let form = parameters.momentum?.form, form.isAdaptive, section["learning_rate"].value == nil else { return }
+    section["learning_rate"].reportMissing("about how far \(form.rawValue) moves a parameter in a step, such as 0.01")
+  }
+
   /// Reports the fields that would have to change what an app does in a round, or that only an app can have.
   func check(forFlowerApp isApp: Bool) {
     if !isApp, parameters.examplesPerRound != nil {

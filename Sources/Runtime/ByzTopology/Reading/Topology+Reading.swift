@@ -92,6 +92,7 @@ extension Topology {
     guard let model, let training else { throw root.field.origin.error("the topology is incomplete") }
     quorum.check(quorums, servers: servers, workers: workers, training: training)
     training.checkCooldown()
+    training.checkAdaptiveRate()
     if kind != .agreed, training.parameters.precision != .float32 {
       training.section["precision"].report("protocol: \(kind) sends only float32; leave out one of the two fields")
     }
@@ -128,6 +129,8 @@ extension Topology {
       rule = FederatedAveraging()
     }
     leftToProgram = Set(ProgramDefault.allCases).filter { !tree.holds($0.rawValue.components(separatedBy: ".")[...]) }
+    let hasShortForm = training.section["momentum"].value.map { $0.entries == nil } ?? false
+    if hasShortForm { leftToProgram.remove(.momentumCoefficient) }
     fitDefaultsToLength()
     self = computing(with: self.model(of: nil))
     if knowsSteps { faults.check(steps: self.training.steps) }
