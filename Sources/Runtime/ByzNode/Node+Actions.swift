@@ -142,6 +142,9 @@ extension Node {
         """
       )
     }
+    if author.role == .worker, topology.quorums.workers.awaitsAll {
+      logger.error("\(topology.sentence(aboutAwaited: author))")
+    }
     do {
       try directory.write(evidence, of: id, in: topology)
       logger.warning(
@@ -193,8 +196,8 @@ extension Node {
     case .updated(let step, let model, _, _, _), .resumed(let step, let model), .adopted(let step, let model, _):
       if let initial = record.takeInitialModel() { evaluations?.request(initial: initial) }
       if topology.training.evaluates(after: step) { evaluations?.request(step: step, model) }
-    case .inputs(_, .lacksWitnesses(let servers)):
-      watchdog.note(awaiting: servers)
+    case .inputs(_, .lacksWitnesses(let peers)), .inputs(_, .lacksSupport(let peers)):
+      watchdog.note(awaiting: peers)
     case .nonFinite, .counted, .estimated, .rejected, .forged, .inputs:
       break
     }

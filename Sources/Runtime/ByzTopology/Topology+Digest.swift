@@ -77,6 +77,6 @@ extension Topology {
 extension Group {
   fileprivate var digestInput: String {
     let ids = hasGaps ? " ids \(indices.map(String.init).joined(separator: " "))" : ""
-    return "\(count) \(byzantine) \(quorum)\(ids)"
+    return "\(count) \(byzantine) \(awaitsAll ? "all" : "\(quorum)")\(ids)"
   }
 }

@@ -102,7 +102,7 @@ extension Topology {
     let header = [
       "byzsgd terms 2", "run \(runName)", "digest \(digestText)", "seed \(seed)", "protocol \(protocolKind)",
     ]
-    let quorum = ProtocolSettings.fields.yaml(of: settings).map { "quorum.\($0)" }
+    let quorum = (quorumLines + ProtocolSettings.fields.yaml(of: settings)).map { "quorum.\($0)" }
     let settings = ["aggregation \(portableRule)", bounds] + trainingLines.map { "training.\($0)" } + quorum
     let code = code().map { "\($0.field) \($0.name.debugDescription)" } + scriptLines
     return header + settings + code + members

@@ -65,6 +65,12 @@ extension Topology {
     ]
   }
 
+  /// Says that a run with `quorum.workers: all` cannot continue with `worker`, which is convicted.
+  package func sentence(aboutAwaited worker: NodeID) -> String {
+    "the run cannot continue: quorum.workers is all, and \(worker) is convicted; remove it from the topology, or that "
+      + "field, and resume"
+  }
+
   /// A sentence for each role of which the run cannot spare its nodes in `lost`.
   package func lossSentences(about lost: [NodeID]) -> [String] {
     [Role.server, .worker].compactMap { role in

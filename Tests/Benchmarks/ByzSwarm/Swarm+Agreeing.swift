@@ -32,6 +32,7 @@ extension Swarm {
     if kind < 8 { own.makeTimely(&topology, hasFailures: kind >= 6) }
     if kind == 6 { own.addEarlyFailures(like: hostile, to: &topology) }
     own.attackAgreement(in: &topology, share: kind < 8 ? 0.8 : 0.3)
+    draw.awaitAllWorkers(in: &topology)
     if kind == 7 { own.restartNearTheEnd(in: &topology) }
     return topology
   }
@@ -62,11 +63,24 @@ extension Draw {
     }
   }
 
-  /// Puts the momentum at the servers in a quarter of the scenarios. Without Byzantine workers, half use `fedavg`.
+  /// Puts the momentum at the servers in a quarter of the scenarios. Half of these use Adam or Yogi. Without
+  /// Byzantine workers, half use `fedavg`.
   fileprivate func drawOptimizer(of topology: inout Topology) {
     var draw = stream(.optimizer)
     if draw.happens(0.25) { topology.training.momentum = Momentum(coefficient: 0.9, form: .dampened, at: .server) }
     if topology.quorums.workers.byzantine == 0, draw.happens(0.5) { topology.rule = FederatedAveraging() }
+    if topology.training.momentum?.location == .server, draw.happens(0.5) {
+      topology.training.momentum = Momentum(coefficient: 0.9, form: draw.pick([.adam, .yogi]), at: .server)
+    }
+  }
+
+  /// In one of six scenarios, servers await all workers. A faulty worker may then stall the run, which is excused. So
+  /// in most of these scenarios, only servers are faulty.
+  fileprivate func awaitAllWorkers(in topology: inout Topology) {
+    var draw = stream(.awaiting)
+    guard draw.integer(0...5) == 0 else { return }
+    topology.quorums = topology.quorums.awaitingAllWorkers
+    if draw.happens(0.7) { topology.faults = topology.faults.filter { $0.key.role == .server } }
   }
 
   mutating func drawPrecision(of topology: inout Topology, from precisions: [Precision]) {

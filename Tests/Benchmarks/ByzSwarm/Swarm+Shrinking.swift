@@ -80,7 +80,7 @@ extension Topology {
     let workers = quorums.workers
     let candidates =
       servers.smaller.map { Quorums(servers: $0, workers: workers) }
-      + workers.smaller.map { Quorums(servers: servers, workers: $0) }
+      + workers.smaller.map { Quorums(servers: servers, workers: workers.awaitsAll ? $0.awaitingAll : $0) }
     return candidates.filter { $0.violations(under: rule, in: protocolKind).isEmpty }
       .map { quorums in with { $0.quorums = quorums } }
   }

@@ -30,6 +30,7 @@ struct StubMachine: TrainingMachine {
   var keptVectors: [Message] { [] }
   var progress: TrainingProgress { TrainingProgress() }
   var ruleMemory: RuleMemory { RuleMemory() }
+  var lastResult: WorkerResult? { nil }
   func departure(of peer: NodeID) -> Int? { nil }
   func checkInvariants() -> String? { nil }
   func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool { kept?.contains(step) == true }

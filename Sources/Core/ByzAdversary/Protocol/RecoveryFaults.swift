@@ -41,6 +41,22 @@ struct Complainer: Fault {
   }
 }
 
+/// Withholds a worker's momentum of each step until the next generation. If the servers await all workers, and the
+/// worker also complains, that forces a generation in every step.
+struct HoldingBack: Fault {
+  /// The newest step whose momentum it has withheld in an earlier generation, and in any.
+  private var released = -1
+  private var withheld = -1
+
+  mutating func rewrite(_ action: Action) -> [Action] {
+    guard case .send(.vector(.momentum, let step, _), _) = action, step > released else { return [action] }
+    withheld = max(withheld, step)
+    return []
+  }
+
+  mutating func enterGeneration() { released = withheld }
+}
+
 /// Stores signed vectors, and replays them in later generations: as forwarded vectors, and beside their author's new
 /// vector of the same step as a proof of equivocation.
 struct Replay: Fault {
@@ -118,6 +134,11 @@ extension FaultCatalogue {
       summary: "claims that it has restarted and the run has stalled",
       details: "The aim is that the servers keep beginning new generations."
     ) { Complainer(of: $0.node, in: $0.configuration) },
+    FaultDescription(
+      "hold-back", of: [.worker], [], traits: [.sendsHonestVectors],
+      summary: "sends each momentum only in the next generation",
+      details: "With `complain`, that forces a new generation in every step of a run with `quorum.workers: all`."
+    ) { _ in HoldingBack() },
     FaultDescription(
       "replay", [],
       summary: "reuses signed vectors of earlier generations",

@@ -143,6 +143,15 @@ extension AgreementInstances {
     return actions + [current.schedule(.support, after: fetching + configuration.waits.support)]
   }
 
+  /// Tells the others which momentums a late server has, and reports the workers for which n - f servers have none in
+  /// common. If a step needs all workers, a server that has them all could not know otherwise who holds the run up.
+  mutating func compareMomentums(at time: Duration) -> [Action] {
+    guard current.kind == .momentum, !isUnderWay else { return [] }
+    let actions = update(current, at: time) { $0.agreement.announceEarly() }
+    guard let slots = instances[current]?.agreement.unsupported, !slots.isEmpty else { return actions }
+    return actions + [.report(.inputs(step: current.step, .lacksSupport(slots.map { workers[$0] })))]
+  }
+
   var isGraceOver: Bool { instances[current]?.agreement.isGraceOver == true }
 
   var isUnderWay: Bool { instances[current]?.agreement.isUnderWay == true }

@@ -36,6 +36,7 @@ struct InputAgreement {
   private var tables: [[[HashVector?]?]]
   private(set) var witnesses: GatherWitnesses
   private(set) var isGraceOver = false
+  private var announcesEarly = false
   private var needsSupport = true
   /// How many rounds have reached their deadlines.
   private var expiredRounds = 0
@@ -81,6 +82,9 @@ struct InputAgreement {
   }
 
   mutating func endGrace() { isGraceOver = true }
+
+  /// Lets the server announce its hashes although it has no quorum. They then count as support for their own slots.
+  mutating func announceEarly() { announcesEarly = true }
 
   /// Lets the server vote whatever the others have announced. The decision may then lack a quorum.
   mutating func waiveSupport() { needsSupport = false }
@@ -163,7 +167,7 @@ struct InputAgreement {
   /// Announces new hashes after the grace period. That is unnecessary once n - f servers have voted, because all honest
   /// servers will then vote anyway.
   private mutating func announceIfDue() {
-    guard isGraceOver, !isUnderWay, announced[me] != hashes else { return }
+    guard isGraceOver || announcesEarly, !isUnderWay, announced[me] != hashes else { return }
     message.announced = hashes
     announced[me] = hashes
     isMessagePending = true
@@ -175,11 +179,15 @@ struct InputAgreement {
     announced[server] = zip(known, hashes).map { $0 == .empty ? $1 : $0 }
   }
 
-  private var isQuorumSupported: Bool {
+  private var isQuorumSupported: Bool { unsupported.map { parameters.senders - $0.count >= parameters.quorum } ?? false }
+
+  /// The senders' slots that lack support; nil until n - f servers have announced.
+  var unsupported: [Int]? {
     let hashVectors = announced.compactMap(\.self)
-    guard hashVectors.count >= parameters.responsive else { return false }
-    return (0..<parameters.senders).count { Self.entry(in: $0, of: hashVectors, needing: parameters.responsive).isHash }
-      >= parameters.quorum
+    guard hashVectors.count >= parameters.responsive else { return nil }
+    return (0..<parameters.senders).filter { slot in
+      !Self.entry(in: slot, of: hashVectors, needing: parameters.responsive).isHash
+    }
   }
 
   private mutating func send(_ table: [HashVector?]) {

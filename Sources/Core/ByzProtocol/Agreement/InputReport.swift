@@ -11,6 +11,8 @@ package enum InputReport: Hashable, Sendable {
   case gaveUp
   /// The agreement of a gather has failed, and the server waits for some of these to become its witnesses.
   case lacksWitnesses([NodeID])
+  /// A step that needs all workers is late, and too few servers have one momentum of these in common.
+  case lacksSupport([NodeID])
   case missedDeadline(NodeID)
   /// A vote that has missed its deadline arrived this long after n - f others.
   case lateVote(NodeID, milliseconds: Int)

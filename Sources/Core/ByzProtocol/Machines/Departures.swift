@@ -63,12 +63,14 @@ extension Group {
 extension Quorums {
   /// How many momentums a server waits for if workers can leave.
   ///
-  /// Only a trusted server has a quorum above n_w - f_w, and stops waiting for up to f_w workers. No server continues
-  /// with fewer than 2 f_w + 1 momentums, not even in a synchronous run: a missing worker may have left and not be
-  /// Byzantine, and a restarted server cannot know.
+  /// A trusted server can have a quorum above n_w - f_w, and then stops waiting for up to f_w workers. The quorum `all`
+  /// never falls, or attackers could leave out a delayed worker by causing a generation. No server continues with fewer
+  /// than 2 f_w + 1 momentums, not even in a synchronous run: a missing worker may have left and not be Byzantine, and
+  /// a restarted server cannot know.
   ///
   /// - Parameter left: how many workers have left.
   package func momentumQuorum(left: Int) -> Int {
+    if workers.awaitsAll { return workers.count }
     let remaining = workers.count - min(left, workers.byzantine)
     return max(2 * workers.byzantine + 1, min(workers.quorum, remaining))
   }

@@ -17,7 +17,7 @@ extension ProtocolConfiguration {
     let start: GenerationMachine.Start = previous.map { .restart($0) } ?? (checkpoints == nil ? .first : .unknown)
     let resumed: GenerationMachine.Factory = { checkpoints, state in
       guard id.role == .server else {
-        return WorkerMachine(id.index, self, resuming: checkpoints, workShare: workShare)
+        return WorkerMachine(id.index, self, resuming: checkpoints, workShare: workShare, inheriting: state)
       }
       // The server takes its model from a checkpoint.
       let unused = checkpoints.first?.model ?? Vector(repeating: 0, count: dimension)

@@ -11,7 +11,12 @@ extension ServerMachine {
   mutating func retry() -> [Action] {
     inputs.wait.requestCount += 1
     inputs.wait.retriedAt = now
-    return stopIfLeftBehind() ?? reportStall() + requestAgain()
+    return stopIfLeftBehind() ?? reportStall() + requestAgain() + compareMomentumsIfLate()
+  }
+
+  private mutating func compareMomentumsIfLate() -> [Action] {
+    guard configuration.quorums.workers.awaitsAll, phase.isTraining, inputs.waitPolicy.isLate(at: now) else { return [] }
+    return (inputs.agreement?.compareMomentums(at: now) ?? []) + advance()
   }
 
   private mutating func requestAgain() -> [Action] {

@@ -80,7 +80,10 @@ package struct ServerMachine: TrainingMachine {
     catchUp = CatchUp(configuration)
     recursion = MomentumRecursion(configuration.training, at: .server)
     // Servers that agree on inputs need equal rule memories. Restarted servers have lost theirs, so all start empty.
-    ruleMemory = configuration.agreesOnInputs ? RuleMemory() : state.ruleMemory
+    // But where they await all workers, each of these can cause generations, and must not so erase its past. Memories
+    // that differ are then left to `clearMemory`.
+    let startsEmpty = configuration.agreesOnInputs && !configuration.quorums.workers.awaitsAll
+    ruleMemory = startsEmpty ? RuleMemory() : state.ruleMemory
     if checkpoints == nil { recentCheckpoints = [Checkpoint(step: 0, model: model)] } else { phase = .resuming }
     resumption = Resumption(of: id, from: checkpoints ?? recentCheckpoints, in: configuration)
   }
@@ -91,6 +94,9 @@ package struct ServerMachine: TrainingMachine {
     let skipped = all.filter { !recentCheckpoints.map(\.step).contains($0.step) }
     return (recentCheckpoints + skipped).sorted { $0.step < $1.step }
   }
+
+  /// Nil, since a server sends no momentums.
+  package var lastResult: WorkerResult? { nil }
 
   package var keptVectors: [Message] { (resumption.newestFetchedQuorum ?? catchUp.keptQuorum).forwarded }
 

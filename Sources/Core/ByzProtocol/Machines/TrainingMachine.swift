@@ -1,4 +1,5 @@
 import ByzAggregation
+import ByzNumerics
 
 /// The innermost machine of a node, which trains during one generation. `GenerationMachine` follows its state.
 package protocol TrainingMachine: Machine {
@@ -7,8 +8,19 @@ package protocol TrainingMachine: Machine {
   /// What the aggregation rule of a server remembers.
   var ruleMemory: RuleMemory { get }
 
+  /// What a worker has sent in its last step, if a new generation must send that again; nil otherwise.
+  var lastResult: WorkerResult? { get }
+
   /// The step at which `peer` has left the run; nil if it has not, or if this is no server.
   func departure(of peer: NodeID) -> Int?
+}
+
+/// The result of a worker's step.
+package struct WorkerResult: Sendable {
+  let step: Int
+  /// The vector that it has sent.
+  let momentum: Vector
+  let loss: Double
 }
 
 /// How far a `TrainingMachine` has come.

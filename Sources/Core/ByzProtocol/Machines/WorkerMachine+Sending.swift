@@ -14,19 +14,32 @@ extension WorkerMachine {
       return [.diverge(step: step)]
     }
     if isFinite { filters.setReference(candidate, gradient: gradient, momentum: momentum) } else { filters.forget() }
+    // A worker's own training loop may not report its loss, and a private worker must not.
+    let needsLoss = configuration.loop.reportsLoss && configuration.training.privacy == nil
+    let isSound = isFinite && (loss.isFinite || !needsLoss)
+    return send(WorkerResult(step: step, momentum: momentum, loss: loss), at: candidate, isFinite: isSound)
+  }
+
+  /// Completes a step that a new generation repeats, without a second gradient. The model of `candidate` is the same as
+  /// before, or like it lies between those of honest servers.
+  mutating func repeatStep(with result: WorkerResult, at candidate: Candidate) -> [Action] {
+    restoreMomentum(for: result.step + 1)
+    return send(result, at: candidate, isFinite: true)
+  }
+
+  private mutating func send(_ result: WorkerResult, at candidate: Candidate, isFinite: Bool) -> [Action] {
+    let step = result.step
     progress.step = step
-    momentums.keep(momentum, of: step)
+    if configuration.quorums.workers.awaitsAll, !configuration.isSynchronous { lastResult = result }
+    momentums.keep(result.momentum, of: step)
     momentums.advance(to: step)
     replies.forget(before: step - configuration.settings.retainedSteps + 1)
     let report = Report.estimated(
-      step: step, loss: loss, contributors: candidate.contributors, source: candidate.source,
+      step: step, loss: result.loss, contributors: candidate.contributors, source: candidate.source,
       distances: candidate.distances)
-    // A worker's own training loop may not report its loss, and a private worker must not.
-    let needsLoss = configuration.loop.reportsLoss && configuration.training.privacy == nil
-    let nonFinite =
-      isFinite && (loss.isFinite || !needsLoss) ? [] : [Action.report(.nonFinite(step: step))]
+    let nonFinite = isFinite ? [] : [Action.report(.nonFinite(step: step))]
     let sent =
-      [Action.send(.vector(.momentum, step: step, momentum), to: servers)] + nonFinite + [.report(report)]
+      [Action.send(.vector(.momentum, step: step, result.momentum), to: servers)] + nonFinite + [.report(report)]
       + (configuration.saves(at: nextStep) ? checkpoints.map { .save($0) } : [])
     return sent + awaitModels(of: nextStep)
   }

@@ -59,6 +59,7 @@ package struct WorkerMachine: TrainingMachine {
   package internal(set) var progress = TrainingProgress()
   var nextStep: Int { progress.step.map { $0 + 1 } ?? 0 }
   var momentums: Retention
+  package internal(set) var lastResult: WorkerResult?
   /// In a signed run, the inputs of the last median, which the worker forwards to lagging servers.
   var keptQuorum = KeptQuorum()
   var replies: ReplyThrottle
@@ -79,9 +80,12 @@ package struct WorkerMachine: TrainingMachine {
   ///   - configuration: the run's protocol settings.
   ///   - checkpoints: the saved checkpoints of a restarted worker.
   ///   - workShare: the fraction of a step's full work that it does, above 0 and at most 1.
+  ///   - state: what it knows from earlier generations.
   package init(
-    _ index: Int, _ configuration: ProtocolConfiguration, resuming checkpoints: [Checkpoint] = [], workShare: Double = 1
+    _ index: Int, _ configuration: ProtocolConfiguration, resuming checkpoints: [Checkpoint] = [],
+    workShare: Double = 1, inheriting state: CrossGenerationState = CrossGenerationState()
   ) {
+    lastResult = state.lastResult
     id = .worker(index)
     saved = checkpoints
     self.configuration = configuration
@@ -356,6 +360,7 @@ extension WorkerMachine {
   }
 
   mutating func compute(_ candidate: Candidate) -> [Action] {
+    if let lastResult, lastResult.step == candidate.step { return repeatStep(with: lastResult, at: candidate) }
     phase = .computing(candidate)
     computingSince = now
     let reduced = work == configuration.work ? nil : work

@@ -16,7 +16,9 @@ package struct Group: Hashable, Sendable {
   /// f: how many may be Byzantine.
   package let byzantine: Int
   /// q: from how many distinct nodes a vector of one step is needed.
-  package let quorum: Int
+  package private(set) var quorum: Int
+  /// Whether the topology says `all`: the quorum is n, and stays so whoever leaves or is silent.
+  package private(set) var awaitsAll = false
   /// In ascending order; nil if the indices are 0 to n - 1.
   private var indicesWithGaps: [Int]?
 
@@ -25,6 +27,14 @@ package struct Group: Hashable, Sendable {
     self.count = count
     self.byzantine = byzantine
     self.quorum = quorum ?? count - byzantine
+  }
+
+  /// The same group with the quorum `all`.
+  package var awaitingAll: Group {
+    var group = self
+    group.quorum = count
+    group.awaitsAll = true
+    return group
   }
 
   /// The same group with other ids.

@@ -34,6 +34,9 @@ package struct Quorums: Hashable, Sendable {
         quorum: workerQuorum ?? (trusted ? workers.count : nil)))
   }
 
+  /// The same quorums with `quorum.workers: all`.
+  package var awaitingAllWorkers: Quorums { Quorums(servers: servers, workers: workers.awaitingAll) }
+
   /// Whether the run relies on one trusted server, as in the RESAM and momentum papers.
   package var hasTrustedServer: Bool { servers.count == 1 && servers.byzantine == 0 }
 
@@ -190,11 +193,13 @@ extension Quorums {
       guard low <= high, !(low...high).contains(quorum) else { return [] }
       let sentence =
         "\(inequality) does not hold: a quorum of \(quorum) \(name) must be between \(low) and \(high)"
-      return [Violation(subject: subject, sentence: sentence)]
+      let mayMeanAll = subject == .workerQuorum && quorum == workers.count
+      return [Violation(subject: subject, sentence: sentence + (mayMeanAll ? "; to wait for all, write all" : ""))]
     }
+    let mayNeedAll = hasTrustedServer || workers.awaitsAll
     let ofWorkers = violation(
-      .workerQuorum, "2 f_w + 1 <= q_w <= \(hasTrustedServer ? "n_w" : "n_w - f_w")", workers.quorum, of: "workers",
-      from: 2 * workers.byzantine + 1, to: workers.count - (hasTrustedServer ? 0 : workers.byzantine))
+      .workerQuorum, "2 f_w + 1 <= q_w <= \(mayNeedAll ? "n_w" : "n_w - f_w")", workers.quorum, of: "workers",
+      from: 2 * workers.byzantine + 1, to: workers.count - (mayNeedAll ? 0 : workers.byzantine))
     // Servers that vote have no choice of their quorum, as `agreementViolations` says.
     if kind.votes(with: servers) { return ofWorkers }
     return violation(

@@ -29,6 +29,9 @@ package struct CrossGenerationState: Sendable {
   /// Lives as long as the process, since it has a vector for each worker. During a generation the machine has the only
   /// copy, so that it can change these vectors in place.
   var ruleMemory = RuleMemory()
+  /// A worker's last step, if the servers await all workers. Any one of these can then make the others repeat each
+  /// step. Computing it again would count its gradient twice in their momentums, and advance their programs.
+  var lastResult: WorkerResult?
   /// The time already spent on the step that the new generation interrupted. It counts towards the grace period:
   /// workers continue their gradients, so the quorum may arrive at once, which would leave slower workers too little
   /// time.

@@ -182,6 +182,7 @@ package struct GenerationMachine: Machine {
   private mutating func resume(from checkpoints: [Checkpoint]) -> [Action] {
     var inherited = state
     inherited.ruleMemory = machine.ruleMemory
+    inherited.lastResult = machine.lastResult
     inherited.interruptedTime = stallTimeout.timeSinceLastStep(at: now)
     machine = makeMachine(checkpoints, inherited)
     if standing == .restarted { standing = .intact }

@@ -39,7 +39,7 @@ package struct AgreementCounts: Codable, Equatable, Sendable {
       disputed += 1
       fetched += vectors
     case .requested(let models): requested += models
-    case .few, .sentHash, .waited, .lacksWitnesses: break
+    case .few, .sentHash, .waited, .lacksWitnesses, .lacksSupport: break
     case .gaveUp: failed += 1
     case .missedDeadline(let server): lateVotes["\(server)", default: LateVotes()].count += 1
     case .lateVote(let server, let milliseconds):

@@ -4,6 +4,7 @@
 /// hides real defects.
 package enum StallExcuse: String, CaseIterable, Sendable {
   case workersLeft = "too few workers remain after some have left"
+  case awaitedWorker = "the servers await all workers, and one of these is faulty"
   case lateReturn = "a node was unreachable until its peers had waited in full and exited"
   case lossyLinks = "a node that keeps losing its messages did not get the result"
   case longOutage = "a failure lasted for more than ten minutes after the first final model"

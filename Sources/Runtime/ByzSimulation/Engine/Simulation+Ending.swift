@@ -45,6 +45,10 @@ extension Simulation {
       return hadItsChance ? nil : .lateReturn
     }
     if mayStall { return .workersLeft }
+    let workers = configuration.quorums.workers
+    if workers.awaitsAll, configuration.quorums.workerIDs.contains(where: topology.countsAsFaulty) {
+      return .awaitedWorker
+    }
     let hasCrashes = topology.hasRestarts
     if certificates == nil, !finished.isEmpty {
       let hasGeneration = nodes.contains { $0.disk.promised?.generations.ready ?? 0 > 0 }

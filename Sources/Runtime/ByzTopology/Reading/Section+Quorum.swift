@@ -17,10 +17,12 @@ struct QuorumValues {
     func given(_ key: String) -> Int? {
       section[key].value.map { _ in section[key].integer(in: PopulationValues.counts, defaultValue: 1) }
     }
-    return Quorums(
+    let awaitsAll = section["workers"].value?.text == "all"
+    let quorums = Quorums(
       servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine),
-      serverQuorum: given("servers"), workerQuorum: given("workers"), in: settings.kind
+      serverQuorum: given("servers"), workerQuorum: awaitsAll ? nil : given("workers"), in: settings.kind
     ).numbered(servers: servers.indices, workers: workers.indices)
+    return awaitsAll ? quorums.awaitingAllWorkers : quorums
   }
 
   /// Reports violated inequalities, each at the field that it is about.

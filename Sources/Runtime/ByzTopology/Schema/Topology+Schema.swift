@@ -86,9 +86,11 @@ extension Topology {
       "servers": quorum.described(
         "The number of servers whose models a node needs before it continues (q_ps). Default: n - f."
           + DigestScope.sentence),
-      "workers": quorum.described(
+      "workers": JSONValue.either(quorum, .choice(of: ["all"])).described(
         "The number of workers whose momentums a server needs for a step (q_w). Default: n - f. A single trusted "
-          + "server waits for all workers." + DigestScope.sentence),
+          + "server waits for all workers. With `all`, [no step leaves out a worker]"
+          + "(../concepts/quorums.md#waiting-for-all-workers), and one that is silent stops the run."
+          + DigestScope.sentence),
     ]
     return quorums.members
   }

@@ -8,8 +8,7 @@ extension Topology {
   ///
   /// Default quorums are omitted, so that they follow if a resumed run has other numbers of nodes.
   package var yaml: String {
-    let quorum =
-      chosenQuorums.map { "\($0.role.rawValue)s: \($0.quorum)" } + stated(ProtocolSettings.fields, of: settings)
+    let quorum = quorumLines + stated(ProtocolSettings.fields, of: settings)
     let faults = faults.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value.yaml)" }
     var lines = ["name: \(name.yamlScalar)", "run_id: \(runID?.yamlScalar ?? "null")", "seed: \(seed)"] + model.yaml
     if let initialModel { lines.append("initial_model: \(initialModel.yamlScalar)") }
@@ -31,14 +30,20 @@ extension Topology {
     fields.filter { field in !leftToProgram.contains { $0.rawValue.hasSuffix(".\(field.key)") } }.yaml(of: owner)
   }
 
-  /// The quorums that differ from their default.
+  /// The quorums that the topology states, a line each.
+  var quorumLines: [String] {
+    chosenQuorums.map { "\($0.role.rawValue)s: \($0.quorum)" } + (quorums.workers.awaitsAll ? ["workers: all"] : [])
+  }
+
+  /// The quorums that are given as numbers, and differ from their default.
   package var chosenQuorums: [(role: Role, quorum: Int, default: Int)] {
     let servers = quorums.servers
     let workers = quorums.workers
     let derived = Quorums(
       servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine), in: protocolKind)
-    return [(.server, servers.quorum, derived.servers.quorum), (.worker, workers.quorum, derived.workers.quorum)].filter
-    { $0.1 != $0.2 }
+    return [Role.server, .worker].filter { !quorums.group(of: $0).awaitsAll }
+      .map { (role: $0, quorum: quorums.group(of: $0).quorum, default: derived.group(of: $0).quorum) }
+      .filter { $0.quorum != $0.default }
   }
 
   private func section(_ name: String, _ lines: [String]) -> [String] { ["\(name):"] + lines.map { "  \($0)" } }

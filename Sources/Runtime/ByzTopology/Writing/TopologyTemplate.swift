@@ -190,6 +190,13 @@ extension TopologyTemplate {
       """
   }
 
+  private static let awaitingAllLines = """
+
+      # Attackers do far more harm if they can delay honest workers. With the next line, no step leaves out a worker.
+      # In return, one that is silent stops the run until it is back, or you remove it.
+      # workers: all
+    """
+
   private func text(for hosts: [TemplateHost], serversAt separate: [TemplateHost]) -> String {
     let serverLines = (0..<servers).map { index in
       let service = KubernetesNames(run: name).name(of: .server(index))
@@ -224,7 +231,7 @@ extension TopologyTemplate {
       data: {\(dataset)path: \(dataPath.yamlScalar)}
       training:
       \(trainingLines)
-      quorum:\(crashQuorumLines ?? "")
+      quorum:\(crashQuorumLines ?? Self.awaitingAllLines)
         # Once enough nodes for a step are there, they wait up to ten minutes for the people who start the others.
         start_grace_ms: 600000
         # At the end, nodes serve the final model for up to ten minutes to a site that lacks it. To change that:

@@ -15,12 +15,20 @@ extension TopologyReport {
       .joined(separator: "\n  ")
   }
 
-  /// How many workers may be late or down while the rule keeps 3 f_w + 1 inputs.
+  /// How many workers may be late or down while the rule keeps 3 f_w + 1 inputs, and what waiting for all changes.
   private var absences: [String] {
     let workers = topology.quorums.workers
+    if workers.awaitsAll {
+      return [
+        "quorum.workers: all: attackers gain nothing by delaying honest workers, since no step leaves one out",
+        "in return, the slowest worker sets the pace, and one that is silent, leaves or is convicted stops the run",
+      ]
+    }
     let needed = 3 * workers.byzantine + 1
     guard topology.maxLiars(of: .worker) > 0, workers.quorum < needed else { return [] }
-    return ["workers that may be late or down without reducing the protection: \(max(0, workers.count - needed))"]
+    let spare = "workers that may be late or down without reducing the protection: \(max(0, workers.count - needed))"
+    let choice = "quorum.workers: all would keep the protection whoever is late, but any worker could then stop the run"
+    return topology.isSynchronous ? [spare] : [spare, choice]
   }
 
   /// What the agreed protocol lacks with so few servers.
