@@ -220,7 +220,10 @@ extension Topology {
     with {
       $0.model = model
       guard model.isDescribed else { return }
-      if leftToProgram.contains(.momentum), model.hasOwnOptimizer { $0.training.momentum = nil }
+      if leftToProgram.contains(.momentum), model.hasOwnOptimizer {
+        $0.training.momentum = nil
+        $0.leftToProgram.remove(.momentumCoefficient)
+      }
       if leftToProgram.contains(.learningRate), model.hasOwnOptimizer {
         $0.training.learningRate = LearningRate(initial: 1)
       }
@@ -291,9 +294,10 @@ extension Topology {
       // A short run would end before a restarted server's memory is repaired, and loses little if it is cleared.
       settings.memoryCheckEvery = training.steps < 500 ? training.fiftieth : long.settings.memoryCheckEvery
     }
-    if leftToProgram.contains(.momentumCoefficient), let momentum = training.momentum,
-      momentum.form == .dampened, momentum.location == .worker
-    {
+    if training.momentum?.form != .dampened || training.momentum?.location != .worker {
+      leftToProgram.remove(.momentumCoefficient)
+    }
+    if leftToProgram.contains(.momentumCoefficient) {
       training.momentum?.coefficient = Momentum.defaultCoefficient(steps: training.steps)
     }
     if leftToProgram.contains(.graceShare) {

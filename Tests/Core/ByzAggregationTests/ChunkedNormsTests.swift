@@ -6,7 +6,7 @@ import Testing
   @Test(arguments: [1, 16_384, 40_001], [nil, 8, 4] as [Int?])
   func theyEqualThoseOfTheWholeVectors(count: Int, bits: Int?) throws {
     var generator = SeededGenerator(seed: 1)
-    let format = bits.map { Quantization(bits: $0, step: 3) }
+    let format = bits.map { Quantization(bits: $0, step: 3, rounding: [0..<count]) }
     let vectors = (0..<3).map { _ in Vector((0..<count).map { _ in Float(generator.normal()) }).quantized(as: format) }
     func measure(_ parts: [Vector]) -> [Double] { [parts[0].norm, parts[1].distance(to: parts[2])] }
     for (found, expected) in zip(norms(over: vectors, measure), measure(vectors)) {

@@ -12,7 +12,8 @@ import Testing
     var generator = SeededGenerator(seed: 1)
     let numbers = Vector((0..<271_000).map { _ in generator.normal() })
     return (0..<7).map { index in
-      numbers.part(index..<index + 270_001).quantized(as: Quantization(bits: index < 4 ? 8 : 4, step: 1))
+      numbers.part(index..<index + 270_001)
+        .quantized(as: Quantization(bits: index < 4 ? 8 : 4, step: 1, rounding: [3..<70_000, 70_000..<269_990]))
     }
   }
 

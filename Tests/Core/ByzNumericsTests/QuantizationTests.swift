@@ -10,7 +10,7 @@ import Testing
 
   /// After three blocks, the exact elements are not aligned.
   @Test(arguments: [8, 4], [0, 3, 300]) func aQuantizedVectorBehavesLikeItsDecoding(bits: Int, exact: Int) {
-    let vector = full.quantized(as: Quantization(bits: bits, step: 5, exactCount: exact))
+    let vector = full.quantized(as: Quantization(bits: bits, step: 5, rounding: [0..<300 - exact]))
     let decoded = vector.decoded
     #expect(vector.isFinite)
     #expect(vector.distance(to: full) < (bits == 8 ? 0.01 : 0.15) * full.norm)
@@ -22,22 +22,43 @@ import Testing
     }
   }
 
-  @Test(arguments: [Float.nan, -.infinity], [0, 298, 299]) func nothingBecomesFinite(element: Float, index: Int) {
+  /// The naive version rounds each tensor as a vector of its own.
+  @Test(arguments: [8, 4]) func eachTensorIsRoundedAlone(bits: Int) {
+    var generator = SeededGenerator(seed: 2)
+    for _ in 0..<300 {
+      let ends = Set((0..<generator.index(below: 8)).map { _ in generator.index(below: 301) }).sorted()
+      let tensors = zip(ends, ends.dropFirst()).map { $0..<$1 }.filter { _ in generator.uniform() < 0.7 }
+      var expected = full.elements
+      for tensor in tensors {
+        let alone = Quantization(bits: bits, step: 5, rounding: [0..<tensor.count])
+        expected.replaceSubrange(tensor, with: full.part(tensor).quantized(as: alone).elements)
+      }
+      let format = Quantization(bits: bits, step: 5, rounding: tensors)
+      let start = generator.index(below: 2) * generator.index(below: 301)
+      let range = start..<start + generator.index(below: 301 - start)
+      #expect(full.quantized(as: format).decoded == Vector(expected), "\(tensors)")
+      #expect(full.quantized(as: format).part(range).decoded == Vector(expected[range]), "\(range) of \(tensors)")
+      #expect(Array(format.blocks.joined()) == Array(tensors.joined()))
+    }
+  }
+
+  @Test(arguments: [Float.nan, -.infinity], [0, 1, 298, 299]) func nothingBecomesFinite(element: Float, index: Int) {
     var elements = full.elements
     elements[index] = element
-    #expect(!Vector(elements).quantized(as: Quantization(bits: 4, step: 0, exactCount: 1)).isFinite)
+    #expect(!Vector(elements).quantized(as: Quantization(bits: 4, step: 0, rounding: [1..<299])).isFinite)
   }
 
   @Test(arguments: [8, 4]) func zerosStayZeros(bits: Int) {
     let zeros = Vector(repeating: 0, count: 130)
-    #expect(zeros.quantized(as: Quantization(bits: bits, step: 1)).decoded == zeros)
+    #expect(zeros.quantized(as: Quantization(bits: bits, step: 1, rounding: [0..<130])).decoded == zeros)
   }
 
   /// Without the rotation, 4 bits would round all small coordinates to zero in every step.
   @Test func smallCoordinatesKeepTheirMotion() {
     let vector = Vector([100] + Array(repeating: 1, count: 127))
     let sum = (0..<100).reduce(Float(0)) { sum, step in
-      vector.quantized(as: Quantization(bits: 4, step: step)).elements.dropFirst().reduce(sum, +)
+      let format = Quantization(bits: 4, step: step, rounding: [0..<128])
+      return vector.quantized(as: format).elements.dropFirst().reduce(sum, +)
     }
     #expect(abs(sum / (100 * 127) - 1) < 0.05)
   }

@@ -15,9 +15,11 @@ import Testing
   init() {
     var training = TrainingParameters(steps: 99, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil)
     training.precision = .int8
-    configuration = ProtocolConfiguration(
+    var configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (1, 0), workers: (1, 0)), training: training, settings: ProtocolSettings(kind: .agreed),
       rule: Average(), dimension: 3, statistics: 1)
+    configuration.firstQuantization = Quantization(bits: 8, step: 0, rounding: [0..<2])
+    self.configuration = configuration
     server = ServerMachine(0, configuration, model: Self.start)
     worker = WorkerMachine(0, configuration)
     _ = server.handle(.start, at: .zero)
@@ -109,5 +111,48 @@ import Testing
     run(until: 13)
     let reply = ask(.request(.model, step: 13))
     #expect(reply == ["model"])
+  }
+}
+
+/// Which elements of a model are rounded.
+@Suite struct RoundedTensorTests {
+  /// Neither large tensor fills its last block.
+  private static let tensors = [
+    ParameterShape("small", [4]), ParameterShape("trained", [1100]), ParameterShape("frozen", [33, 33]),
+    ParameterShape("bias", [1023]),
+  ]
+  private static let frozen = 1104..<2193
+  private static let dimension = 3216
+
+  private func configuration(_ precision: Precision) -> ProtocolConfiguration {
+    var training = TrainingParameters()
+    training.precision = precision
+    return ProtocolConfiguration(
+      quorums: Quorums(servers: (1, 0), workers: (1, 0)), training: training, settings: ProtocolSettings(kind: .agreed),
+      rule: Average(), dimension: Self.dimension, tensors: Self.tensors)
+  }
+
+  private func numbers(seed: UInt64) -> [Float] {
+    var generator = SeededGenerator(seed: seed)
+    return (0..<Self.dimension).map { _ in generator.normal() }
+  }
+
+  @Test(arguments: [Precision.int8, .int4]) func onlyLargeTensorsAreRounded(precision: Precision) {
+    let momentum = Vector(numbers(seed: 1))
+    let sent = configuration(precision).encoding(momentum, weight: 1, at: 0).decoded
+    #expect(sent.part(0..<4) == momentum.part(0..<4))
+    #expect(sent.part(4..<1104) != momentum.part(4..<1104))
+    #expect(sent.suffix(1023) == momentum.suffix(1023))
+  }
+
+  @Test(arguments: [Precision.int8, .int4]) func anUnchangedTensorKeepsItsBits(precision: Precision) {
+    let configuration = configuration(precision)
+    var change = numbers(seed: 1)
+    change.replaceSubrange(Self.frozen, with: Self.frozen.map { _ in 0 })
+    var elements = numbers(seed: 2)
+    elements[Self.frozen.lowerBound] = -0.0
+    let model = Vector(elements)
+    let increment = Vector(change).quantized(as: configuration.quantization(at: 3))
+    #expect(configuration.applying(increment, to: model).part(Self.frozen) == model.part(Self.frozen))
   }
 }

@@ -31,7 +31,8 @@ import Testing
     for chunks in [0, 1, 3, 4, 8, 15, 16, 21, 80] {
       for rest in Array(0...33) + [1023] {
         let floats = all.part(rest..<rest + 1024 * chunks + rest)
-        for vector in [floats, floats.quantized(as: Quantization(bits: 8, step: 1))] {
+        let format = Quantization(bits: 8, step: 1, rounding: [0..<floats.count])
+        for vector in [floats, floats.quantized(as: format)] {
           #expect(Statement.Hash(of: [vector], by: hasher).bytes == naiveHash(of: vector), "\(vector)")
         }
       }

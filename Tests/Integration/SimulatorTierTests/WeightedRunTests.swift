@@ -12,7 +12,7 @@ import Testing
 @Suite(.slow) struct WeightedRunTests {
   private func topology(_ precision: Precision, fault: String) throws -> Topology {
     let text = """
-      model: {analytic: quadratic, dimension: 130, noise: 1}
+      model: {analytic: quadratic, dimension: 1030, noise: 1}
       training: {steps: 12, aggregation: fedavg, precision: \(precision)}
       servers: {count: 5, byzantine: 1}
       workers: {count: 4, byzantine: \(fault.hasPrefix("worker") ? 1 : 0)}
@@ -40,7 +40,7 @@ import Testing
   private static let steps = 30
   private static let gatherEvery = 3
   private static let text = """
-    model: {analytic: quadratic, dimension: 130, noise: 1}
+    model: {analytic: quadratic, dimension: 1030, noise: 1}
     training:
       steps: \(steps)
       gather_every: \(gatherEvery)
@@ -82,6 +82,32 @@ import Testing
     let attacked = try models(set: assignments, faults: ["server-3=\(fault)"])
     let differing = differingSteps(of: attacked, from: expected)
     #expect(differing == [])
+  }
+
+  @Test(arguments: ["adam", "yogi"], ["crash:step=2", "reversed", "false-votes"])
+  func aFaultyServerChangesNoAdaptiveModel(form: String, fault: String) throws {
+    let assignments = ["training.momentum.form=\(form)"]
+    let attacked = try models(set: assignments, faults: ["server-3=\(fault)"])
+    #expect(differingSteps(of: attacked, from: try models(set: assignments)) == [])
+  }
+
+  @Test(arguments: ["adam", "yogi"]) func bothMomentsOutlastAPowerFailure(form: String) throws {
+    let assignments = ["training.momentum.form=\(form)"]
+    let resumed = try models(set: assignments + ["simulation.outages=[{at_ms: 12500, after_ms: 1000}]"])
+    #expect(differingSteps(of: resumed, from: try models(set: assignments)) == [])
+  }
+
+  /// The hostile server can choose between the moments of the restarted one and those of the others.
+  @Test(arguments: ["adam", "yogi"], ["reversed", "split-growth", "arbitrary"])
+  func aHostileAndARestartedServerCauseNoLongStep(form: String, fault: String) throws {
+    let restart = "simulation.restarts=[{node: server-0, at_ms: 10500, after_ms: 2000, disk: true}]"
+    let found = try models(set: ["training.momentum.form=\(form)", restart], faults: ["server-3=\(fault)"])
+    let limit = Float(0.005 * 2.35 * Double(Self.gatherEvery))
+    for (step, models) in found {
+      guard let previous = found[step - 1]?.first else { continue }
+      let moves = models.flatMap { zip($0.elements, previous.elements).map { abs($0 - $1) } }
+      #expect(moves.allSatisfy { $0 <= limit }, "step \(step)")
+    }
   }
 
   /// If the first server kept its stale momentum, the second restart would be one fault too many.

@@ -148,7 +148,7 @@ def test_the_noise_of_a_mod_does_not_follow_from_the_seed(project):
 @pytest.mark.parametrize(
     "config, sentence",
     [
-        ({"strategy": "FedAdam"}, "the strategy changes the average"),
+        ({"strategy": "FedAdagrad"}, "the strategy changes the average"),
         ({"strategy": "Waiting"}, "at least 6 clients (min_available_nodes), but the run has 3 workers"),
         ({"quirk": "growing"}, "changed the shape of the array 'weight' from [4] to [5]"),
         ({"strategy": "FedMedian"}, "the strategy changes the average"),
@@ -183,15 +183,31 @@ def test_the_advised_momentum_gives_the_model_of_fedavgm(project):
     needs_strategy("FedAvgM")
     project.write(strategy="FedAvgM", library="torch")
     (momentum,) = re.findall(r"momentum: ({.*?})", project.run("simulate", status=64))
-    assert "no momentum to statistics" in project.run("simulate", "--set", f"training.momentum={momentum}")
+    assert "optimizer to statistics" in project.run("simulate", "--set", f"training.momentum={momentum}")
     expected = project.model_of_flower(strategy="FedAvgM", library="torch")
     np.testing.assert_allclose(project.model()["0.weight"], expected["0.weight"], rtol=0, atol=1e-5)
+
+
+@pytest.mark.parametrize("strategy, command", [("FedAdam", "launch"), ("FedYogi", "launch"), ("Scaled", "simulate")])
+def test_the_advised_optimizer_gives_the_model_of_flower(project, strategy, command):
+    needs_strategy("FedAvgM")
+    nodes = "servers: {count: 4, byzantine: 1}\nworkers: {count: 3, byzantine: 0}\nfaults: {server-3: reversed}\n"
+    project.write(nodes, strategy=strategy, quirk="sizes")
+    (training,) = re.findall(r"add to the topology (training: .*})", project.run(command, status=64))
+    project.write(nodes + training, strategy=strategy, quirk="sizes")
+    project.run(command)
+    rounds = 3
+    if command == "launch":
+        rounds = 6
+        project.byzsgd("resume", "run", "--set=training.steps=6", "--set=model.run_config.rounds=6", "--code", "app")
+    for name, expected in project.model_of_flower(strategy=strategy, quirk="sizes", rounds=rounds).items():
+        np.testing.assert_allclose(project.model()[name], expected, rtol=0, atol=1e-5)
 
 
 def test_a_strategy_is_also_checked_in_a_run_of_a_described_topology(project):
     project.write(TRUSTED.replace("{aggregation", "{steps: 3, aggregation"))
     project.byzsgd("describe", "run.yaml")
-    printed = project.run("simulate", "--set", "model.run_config.strategy=FedAdam", status=1)
+    printed = project.run("simulate", "--set", "model.run_config.strategy=FedAdagrad", status=1)
     assert "the strategy changes the average" in printed
 
 

@@ -45,6 +45,18 @@ import Testing
     #expect(paper.joined().contains("2 f_ps + 2 <= q_ps <= n_ps - f_ps does not hold: a quorum of 3 servers"))
   }
 
+  @Test func allFollowsTheNumberOfWorkers() throws {
+    let awaiting = try Examples.read(Examples.documented, set: ["quorum.workers=all"])
+    #expect(try Examples.read(awaiting.yaml) == awaiting)
+    #expect(try Examples.read(awaiting.yaml, set: ["workers.count=9"]).quorums.workers.quorum == 9)
+    #expect(awaiting.termLines.contains("quorum.workers: all"))
+  }
+
+  @Test(arguments: [(["quorum.workers=7"], "write all"), (["quorum.workers=all", "protocol=synchronous"], "no other")])
+  func otherWaysToAwaitAllAreRefused(assignments: [String], sentence: String) {
+    #expect(Examples.problems(Examples.documented, set: assignments).joined().contains(sentence))
+  }
+
   @Test func violationsOfTheRuleAreNotRepeated() {
     #expect(
       Examples.problems(Examples.documented, set: ["quorum.workers=3"]) == [

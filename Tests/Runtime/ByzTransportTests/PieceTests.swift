@@ -29,7 +29,7 @@ import Testing
     let server = try network.node(.server(0))
     let worker = try network.node(.worker(0))
     try meet(server, worker)
-    let formats = (0..<2).map { precision == .int4 ? Quantization(bits: 4, step: $0) : nil }
+    let formats = (0..<2).map { network.configuration.quantization(at: $0) }
     let vectors = formats.map(Self.numbers.quantized)
     let second: Message = precision == .int4 ? .increment(step: 1, vectors[1]) : .vector(.model, step: 1, vectors[1])
     let models = [.vector(.model, step: 0, Self.numbers), second]

@@ -42,7 +42,7 @@ final class TestNetwork: Sendable {
     configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (3, 0), workers: (4, 1)), training: training,
       settings: ProtocolSettings(kind: isSigned ? .agreed : .paper), rule: CoordinatewiseMedian(),
-      dimension: dimension)
+      dimension: dimension, tensors: [ParameterShape("w", [dimension])])
     let name = PrivateSocket.directoryPrefix + UUID().uuidString.prefix(8)
     let path = medium == .launched ? "/tmp/\(name)" : directory[name]
     mkdir(path, 0o700)

@@ -18,11 +18,14 @@ struct QuantizedVectorTests {
   {
     var training = configuration.training
     training.precision = precision
+    var quantized = ProtocolConfiguration(
+      quorums: configuration.quorums, training: training, settings: configuration.settings, rule: configuration.rule,
+      dimension: configuration.dimension)
+    if precision != .float32 {
+      quantized.firstQuantization = Quantization(bits: precision.bits, step: 0, rounding: [0..<configuration.dimension])
+    }
     let codec = Codec(
-      node: message.traits.senders == .workers ? .worker(1) : .server(0), digest: digest,
-      configuration: ProtocolConfiguration(
-        quorums: configuration.quorums, training: training, settings: configuration.settings, rule: configuration.rule,
-        dimension: configuration.dimension))
+      node: message.traits.senders == .workers ? .worker(1) : .server(0), digest: digest, configuration: quantized)
     let frames = Frames([FrameMemory(codec.header(of: message)), FrameMemory(payload, misalignedBy: 1)])
     guard case .message(let decoded, _) = try codec.decode(frames.memories.map(\.bytes), owner: frames) else {
       return nil

@@ -179,7 +179,9 @@ struct InputAgreement {
     announced[server] = zip(known, hashes).map { $0 == .empty ? $1 : $0 }
   }
 
-  private var isQuorumSupported: Bool { unsupported.map { parameters.senders - $0.count >= parameters.quorum } ?? false }
+  private var isQuorumSupported: Bool {
+    unsupported.map { parameters.senders - $0.count >= parameters.quorum } ?? false
+  }
 
   /// The senders' slots that lack support; nil until n - f servers have announced.
   var unsupported: [Int]? {

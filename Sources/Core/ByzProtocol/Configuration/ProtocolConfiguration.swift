@@ -48,8 +48,8 @@ package struct ProtocolConfiguration: Sendable {
   package let hasCustomRule: Bool
   /// The trained tensors, in the order of a vector.
   package let tensors: [ParameterShape]
-  /// The format of the quantized vectors of step 0; nil for floats.
-  let firstQuantization: Quantization?
+  /// The format of the quantized vectors of step 0; nil for floats. Tests of tiny models replace it.
+  package var firstQuantization: Quantization?
   /// The run's seed, for randomized rules.
   package let seed: UInt64
   /// Who runs the workers' training loops.

@@ -15,8 +15,10 @@ extension ServerMachine {
   }
 
   private mutating func compareMomentumsIfLate() -> [Action] {
-    guard configuration.quorums.workers.awaitsAll, phase.isTraining, inputs.waitPolicy.isLate(at: now) else { return [] }
-    return (inputs.agreement?.compareMomentums(at: now) ?? []) + advance()
+    guard configuration.quorums.workers.awaitsAll, phase.isTraining, inputs.waitPolicy.isLate(at: now) else {
+      return []
+    }
+    return inputs.agreement?.compareMomentums(at: now) ?? []
   }
 
   private mutating func requestAgain() -> [Action] {

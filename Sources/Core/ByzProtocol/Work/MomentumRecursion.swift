@@ -10,7 +10,9 @@ struct MomentumRecursion: Sendable {
   var secondMoment: Vector?
 
   /// If `training` has no momentum at `location`, `update` returns gradients unchanged.
-  init(_ training: TrainingParameters, at location: Momentum.Location, state: Vector? = nil, secondMoment: Vector? = nil) {
+  init(
+    _ training: TrainingParameters, at location: Momentum.Location, state: Vector? = nil, secondMoment: Vector? = nil
+  ) {
     momentum = training.momentum?.location == location ? training.momentum : nil
     self.state = momentum == nil ? nil : state
     self.secondMoment = momentum?.form.isAdaptive == true ? secondMoment : nil

@@ -24,7 +24,12 @@ extension Topology {
   }
 
   /// The fields of `training` that have their values, a line each.
-  var trainingLines: [String] { stated(TrainingParameters.fields, of: training) }
+  var trainingLines: [String] {
+    let lines = stated(TrainingParameters.fields, of: training)
+    guard leftToProgram.contains(.momentumCoefficient) else { return lines }
+    // The coefficient follows from the number of steps, which is not known yet.
+    return lines.map { $0.hasPrefix("momentum:") ? "momentum: {at: worker}" : $0 }
+  }
 
   private func stated<Owner>(_ fields: [FieldDeclaration<Owner>], of owner: Owner) -> [String] {
     fields.filter { field in !leftToProgram.contains { $0.rawValue.hasSuffix(".\(field.key)") } }.yaml(of: owner)

@@ -96,12 +96,16 @@ private enum Run {
     return Codec(node: .server(0), digest: Array(0xA0..<0xC0), configuration: configuration)
   }
 
+  /// The elements that quantized runs round.
+  private static let rounded = 0..<dimension
+
   /// All kinds of messages, in all precisions.
   static func frames() -> [[UInt8]] {
     let vector = Vector([1, -2, 0.5, 0, 1e30, 3])
     let payload = vector.withUnsafeBufferPointer { Array(UnsafeRawBufferPointer($0)) }
     func blocks(bits: Int) -> [UInt8] {
-      withExtendedLifetime(vector.quantized(as: Quantization(bits: bits, step: 3))) { Array($0.storedBytes) }
+      let format = Quantization(bits: bits, step: 3, rounding: [rounded])
+      return withExtendedLifetime(vector.quantized(as: format)) { Array($0.storedBytes) }
     }
     let server = codecs[0].with(node: .server(1))
     let worker = codecs[0].with(node: .worker(2))
@@ -187,8 +191,12 @@ private enum Run {
     var settings = ProtocolSettings(kind: kind)
     settings.memoryCheckEvery = 10
     let rule: any AggregationRule = isWeighted ? FederatedAveraging() : MinimumDiameterAveraging()
-    return ProtocolConfiguration(
+    var configuration = ProtocolConfiguration(
       quorums: quorums, training: training, settings: settings, rule: rule, dimension: dimension)
+    if precision != .float32 {
+      configuration.firstQuantization = Quantization(bits: precision.bits, step: 0, rounding: [rounded])
+    }
+    return configuration
   }
 }
 
