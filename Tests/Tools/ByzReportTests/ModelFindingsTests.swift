@@ -98,6 +98,49 @@ private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation 
     #expect(hasExploded == (reporting == 3))
   }
 
+  /// The findings of a Flower app whose first workers have these results, by round.
+  private func findingsOfApp(_ results: [[Int: Evaluation]]) throws -> [Finding] {
+    let yaml = """
+      model: {flower: app, tensors: {w: [1]}}
+      training: {steps: 3, evaluate_every: 1}
+      servers: {count: 1}
+      workers: {count: 4, byzantine: 1}
+      """
+    let fixture = try TemporaryRunDirectory(Topology(yaml: yaml, file: "t.yaml"))
+    for (index, rounds) in results.enumerated() {
+      let record = try NodeRecord(of: .worker(index), in: fixture.topology, directory: fixture.directory)
+      for (round, result) in rounds.sorted(by: { $0.key < $1.key }) { record.note(validation: result, step: round) }
+      _ = try record.finish(.interrupted, reason: nil, traffic: TrafficCounters())
+    }
+    return try fixture.history().modelFindings(servers: [])
+  }
+
+  private func central(_ loss: Double) -> Evaluation { Evaluation(loss: .nan, metrics: ["evaluate_fn/loss": loss]) }
+
+  @Test func theLossOfEvaluateFnIsATestLoss() throws {
+    let risen: [Int: Evaluation] = [0: central(0.5), 1: central(0.25), 3: central(40)]
+    #expect(try findingsOfApp([risen, risen, risen]) == [.risenLoss(data: .test, initial: 0.5, last: 40)])
+    #expect(try findingsOfApp([risen, risen]) == [])
+    let recovered: [Int: Evaluation] = [0: central(0.5), 1: central(40), 3: central(0.25)]
+    #expect(try findingsOfApp([recovered, recovered, recovered]) == [])
+  }
+
+  @Test func theLossOfMostClientsIsAValidationLoss() throws {
+    let risen: [Int: Evaluation] = [1: Evaluation(loss: 0.5), 3: Evaluation(loss: 4)]
+    let fallen: [Int: Evaluation] = [1: Evaluation(loss: 0.5), 3: Evaluation(loss: 0.25)]
+    #expect(try findingsOfApp([risen, risen, fallen]) == [.risenLoss(data: .validation, initial: 0.5, last: 4)])
+    #expect(try findingsOfApp([risen, fallen, fallen]) == [])
+    let lost: [Int: Evaluation] = [1: Evaluation(loss: 0.5), 3: Evaluation(accuracy: 0.5, loss: .nan)]
+    #expect(try findingsOfApp([lost, lost, lost]) == [.noFiniteLoss(data: .validation, initial: 0.5)])
+  }
+
+  @Test func neitherNoiseNorARoundWithoutAnEvaluationIsAFindingOfAnApp() throws {
+    let noisy: [Int: Evaluation] = [1: Evaluation(loss: 0.001), 3: Evaluation(loss: 0.003)]
+    #expect(try findingsOfApp([noisy, noisy, noisy]) == [])
+    let alternating: [Int: Evaluation] = [0: central(0.5), 1: Evaluation(loss: 2), 3: central(0.25)]
+    #expect(try findingsOfApp([alternating, alternating, alternating]) == [])
+  }
+
   @Test func classesHaveTheirNames() throws {
     let result = try run(tests: [good, good, good], validations: [good])
     #expect(result.text.ranges(of: "lowest recall 0.8000 (class 'ill')").count == 2)

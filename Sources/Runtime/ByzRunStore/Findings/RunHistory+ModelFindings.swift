@@ -4,16 +4,18 @@ import ByzProtocol
 import ByzTopology
 
 /// The losses of one node's first and last evaluation; nil if an evaluation gave no finite one.
-private struct Losses {
+struct Losses {
   let initial: Double?
   let last: Double?
   let isClassifier: Bool
+  /// Whether the first evaluation was of a model that the run had already trained.
+  var beginsTrained = false
 
-  /// A classifier that is nearly always right can double its loss by a few examples, hence the minimum of 0.1. Other
-  /// losses have no known scale.
+  /// A classifier that is nearly always right can double its loss by a few examples, and a trained model by noise,
+  /// hence the minimum of 0.1. Other losses have no known scale.
   var hasRisen: Bool {
     guard let initial, let last else { return false }
-    return last - initial > max(abs(initial) / 4, isClassifier ? 0.1 : 0)
+    return last - initial > max(abs(initial) / 4, isClassifier || beginsTrained ? 0.1 : 0)
   }
 
   var lacksLast: Bool { initial != nil && last == nil }
@@ -35,7 +37,7 @@ extension RunHistory {
     // Otherwise the workers may have evaluated different models.
     let hasOneModel = topology.agreesOnInputs || topology.quorums.servers.count == 1
     let differing = hasOneModel ? rounds.differingEvaluations : nil
-    let found = [evaluated, explodedTrainingLoss, identicalUpdates(at: servers), differing]
+    let found = [evaluated ?? findingInRounds, explodedTrainingLoss, identicalUpdates(at: servers), differing]
     return found.compactMap(\.self) + suppressedTensors(at: servers)
   }
 
@@ -55,6 +57,13 @@ extension RunHistory {
     else { return nil }
     return last.isFinite
       ? .risenLoss(data: data, initial: initial, last: last) : .noFiniteLoss(data: data, initial: initial)
+  }
+
+  /// Only the workers evaluate the model of a Flower app: on common data with `evaluate_fn`, or each on its own.
+  private var findingInRounds: Finding? {
+    let central = withHonestMajority(rounds.losses(of: .central))
+    let federated = withHonestMajority(rounds.losses(of: .federated))
+    return finding(in: central, of: .test) ?? finding(in: federated, of: .validation)
   }
 
   private var validations: [Losses] {

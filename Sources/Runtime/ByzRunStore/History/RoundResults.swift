@@ -25,6 +25,7 @@ package struct RoundResults: Sendable {
   private struct Result {
     let metrics: [Curve.Kind: [String: Double]]
     let examples: Double
+    private let hasOwnData: Bool
 
     init(_ validation: Validation) {
       var own = validation.ofOwnData?.metrics.filter { !ClassRecall.isName($0.key) } ?? [:]
@@ -32,7 +33,11 @@ package struct RoundResults: Sendable {
       own["loss"] = validation.loss
       metrics = [.federated: own, .central: validation.centralMetrics]
       examples = Double(max(1, validation.sample?.weight ?? validation.sample?.examples ?? 1))
+      hasOwnData = validation.ofOwnData != nil
     }
+
+    /// Whether the app has evaluated in this way in the round. A loss that was not finite is missing in `metrics`.
+    func isEvaluated(_ kind: Curve.Kind) -> Bool { kind == .federated ? hasOwnData : metrics[kind]?.isEmpty == false }
   }
 
   private let steps: Int
@@ -82,6 +87,19 @@ package struct RoundResults: Sendable {
       }
     }
     return nil
+  }
+
+  /// The first and the last loss of each worker that has reported one. Clients do not evaluate the initial model.
+  func losses(of kind: Curve.Kind) -> [Losses] {
+    results.compactMap { worker -> Losses? in
+      let evaluated = worker.sorted.filter { $0.value.isEvaluated(kind) }
+      guard let first = evaluated.first(where: { $0.value.metrics[kind]?["loss"] != nil }),
+        let initial = first.value.metrics[kind], let last = evaluated.last?.value.metrics[kind]
+      else { return nil }
+      return Losses(
+        initial: initial["loss"], last: last["loss"], isClassifier: initial["accuracy"] != nil,
+        beginsTrained: first.step > 0)
+    }
   }
 
   /// Those that most workers have reported last. A single one could invent any number of names.
