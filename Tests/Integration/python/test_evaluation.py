@@ -4,6 +4,7 @@ import typing
 import unittest
 
 import numpy as np
+import pytest
 import torch
 from node import Node, elsewhere
 from torch import nn
@@ -210,3 +211,60 @@ class Whole(unittest.TestCase):
                 values, printed = measured(lambda: Model(4, 1), loss, (x, y), batch=5)
                 self.assertAlmostEqual(values["loss"], 9.5, 5)
                 self.assertEqual("mean over batches" in printed, name in ("list", "distribution"))
+
+
+def measured_as(layout, score, count=16, steps=4):
+    """The result for `count` sequences in batches of 4, if the model returns `layout` of its input.
+
+    The metric and the loss are `score(output, target)`. Each step of an input holds its target.
+    """
+
+    class Model(nn.Linear):
+        def forward(self, x):
+            return layout(x + 0 * self.bias)
+
+    target = torch.arange(count * steps).float().reshape(count, steps)
+    test = target, target
+    return measured(lambda: Model(1, 1), score, test, batch=2, metrics={"score": score})
+
+
+def distance(output, target):
+    assert output.shape == target.shape
+    return (output - target).abs().mean()
+
+
+LAYOUTS = {
+    "time first": (lambda x: x.T, lambda output, target: distance(output.T, target)),
+    "layers first": (lambda x: torch.stack([x, x]), lambda output, target: distance(output[1], target)),
+    "a tuple of both": (lambda x: (x, x.T), lambda output, target: distance(output[0], output[1].T)),
+    "a dictionary": (lambda x: {"steps": x.T}, lambda output, target: distance(output["steps"].T, target)),
+    "flattened": (torch.flatten, lambda output, target: distance(output, target.flatten())),
+    "with a constant": (lambda x: (x, torch.ones(4)), lambda output, target: output[1].sum() - 4 + 0 * output[0].sum()),
+}
+UNCLEAR_LAYOUTS = {
+    "flattened by time": (lambda x: x.T.flatten(), lambda output, target: distance(output, target.T.flatten())),
+    "pairs": (lambda x: x[:, :1] - x[:, 0], lambda output, target: distance(output, target[:, :1] - target[:, 0])),
+    "square, of a fixed size": (lambda x: x.T.reshape(4, 4), lambda output, target: distance(output.T, target)),
+}
+
+
+@pytest.mark.parametrize("name", LAYOUTS)
+def test_batches_are_joined_along_their_examples(name):
+    values, printed = measured_as(*LAYOUTS[name])
+    assert (values["score"], values["loss"], printed) == (0, 0, "")
+
+
+@pytest.mark.parametrize("name", UNCLEAR_LAYOUTS)
+def test_an_unclear_layout_is_named(name):
+    values, printed = measured_as(*UNCLEAR_LAYOUTS[name])
+    assert values["loss"] == 0 and "score" not in values
+    assert "omitting the metric score" in printed and "unclear where each example is" in printed
+
+
+def test_a_single_batch_needs_no_layout():
+    assert measured_as(*UNCLEAR_LAYOUTS["pairs"], count=4)[0]["score"] == 0
+
+
+def test_a_model_that_takes_only_one_batch_size():
+    values, _ = measured_as(lambda x: x.reshape(4, 3).T, lambda output, target: distance(output.T, target), steps=3)
+    assert values["score"] == 0

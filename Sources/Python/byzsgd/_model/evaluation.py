@@ -13,10 +13,12 @@ from torch.overrides import TorchFunctionMode
 from .._errors import log, warn
 from .calls import with_targets
 from .classes import Classified
-from .tensors import is_half, outline, tensors_in, widened
+from .tensors import differ, is_half, outline, real, tensors_in, widened
 
 # The maximum size in bytes of the outputs and targets that are stored for metrics of the whole test set.
 MAX_STORED = 256 << 20
+# How much an example's output may depend on its batch, relative to the largest one. It allows for 16-bit floats.
+BATCH_TOLERANCE = 0.02
 
 CLASSES = {functional.cross_entropy, functional.nll_loss}
 NUMBERS = {
@@ -39,6 +41,14 @@ class LossCall(NamedTuple):
     target: torch.Tensor
     options: dict[str, Any]
     result: torch.Tensor
+
+
+class Piece(NamedTuple):
+    """The output and the target of a batch, and its number of examples."""
+
+    output: Any
+    target: Any
+    rows: int
 
 
 class Comparison(TorchFunctionMode):
@@ -189,8 +199,8 @@ class Evaluation:
         self.rows = 0
         self.right = 0
         self.counted = 0
-        # Outputs, targets and numbers of rows, while a metric may need them and they are not too large.
-        self.pieces: list[tuple[Any, Any, int]] | None = []
+        # The batches, while a metric may need them and they are not too large.
+        self.pieces: list[Piece] | None = []
         self.bytes = 0
         self.is_exact = True
 
@@ -217,14 +227,14 @@ class Evaluation:
             self.attempt(name, with_targets(self.running[name].update), widened(output), widened(target))
         if self.pieces is not None and (not self.is_exact or len(self.running) < len(self.metrics)):
             self.bytes += sum(tensor.numel() * tensor.element_size() for tensor in tensors_in((output, target)))
-            self.pieces = self.pieces + [(output, target, rows)] if self.bytes <= MAX_STORED else None
+            self.pieces = self.pieces + [Piece(output, target, rows)] if self.bytes <= MAX_STORED else None
 
-    def result(self) -> dict[str, float]:
-        """The loss, the accuracy and all metrics by name."""
+    def result(self, overlap: Callable[[], Piece | None]) -> dict[str, float]:
+        """The loss, the accuracy and all metrics by name. `overlap` is called if batches must be joined."""
         needy = [name for name in self.metrics if name not in self.running]
         whole: tuple[Any, ...] = ()
         if needy or not self.is_exact:
-            whole = self.together(needy) or ()
+            whole = self.together(needy, overlap) or ()
         values = {"loss": self.total / self.weight if self.weight and self.is_exact else self.sum / max(self.rows, 1)}
         if whole and not self.is_exact:
             try:
@@ -254,15 +264,16 @@ class Evaluation:
             warn(f"omitting the metric {name}: {type(error).__name__}: {error}; it got {outline(arguments)}")
             return {}
 
-    def together(self, needy: list[str]) -> tuple[Any, Any] | None:
+    def together(self, needy: list[str], overlap: Callable[[], Piece | None]) -> tuple[Any, Any] | None:
         """All outputs and all targets, joined as if from one batch; None if that is impossible."""
         problem = f"they need more than {MAX_STORED >> 20} MB"
-        if self.pieces and sum(rows for _, _, rows in self.pieces) == self.rows:
+        if self.pieces and sum(piece.rows for piece in self.pieces) == self.rows:
+            first = self.pieces[0]
+            if len(self.pieces) == 1:
+                return first.output, first.target
+            outputs, targets, rows = map(list, zip(*self.pieces, overlap() or first))
             try:
-                weights = [rows for _, _, rows in self.pieces]
-                return joined([output for output, _, _ in self.pieces], weights), joined(
-                    [target for _, target, _ in self.pieces], weights
-                )
+                return joined(outputs, rows), joined(targets, rows)
             except Exception as error:
                 problem = f"they cannot be joined ({error})"
         problem = f"cannot store the outputs for the whole test set: {problem}"
@@ -272,27 +283,54 @@ class Evaluation:
         return None
 
 
-def joined(parts: list[Any], weights: list[int]) -> Any:
-    """Joins batches to a single one."""
+def joined(parts: list[Any], rows: list[int]) -> Any:
+    """Joins the outputs or the targets of batches with so many `rows`, as if they were those of a single batch.
+
+    The last part is not joined. It is that of the overlap, which `joined_tensors` explains.
+    """
     first = parts[0]
     if isinstance(first, torch.Tensor):
-        # Hugging Face models return the mean loss among the outputs.
-        return (
-            torch.cat(parts)
-            if first.dim()
-            else sum(part * weight for part, weight in zip(parts, weights)) / sum(weights)
-        )
+        return joined_tensors(parts, rows)
     if isinstance(first, Mapping):
         values = {}
         for name in first:
             # Texts that are padded for each batch have different lengths. Other values may still match.
             with contextlib.suppress(RuntimeError):
-                values[name] = joined([part[name] for part in parts], weights)
+                values[name] = joined([part[name] for part in parts], rows)
         return type(first)(**values) if isinstance(first, dict) else values
     if isinstance(first, tuple):
-        items = [joined(list(each), weights) for each in zip(*parts)]
+        items = [joined(list(each), rows) for each in zip(*parts)]
         return type(first)(*items) if hasattr(first, "_fields") else tuple(items)
     if all(part is first for part in parts):
         return first
     # The elements of a list may be examples or parts of an output.
     raise TypeError(f"an object of type {type(first).__name__}")
+
+
+def joined_tensors(parts: list[torch.Tensor], rows: list[int]) -> torch.Tensor:
+    """As `joined`, along the dimension that has the examples.
+
+    The *overlap* shows which one that is. It is the first batch with the next example, or that batch again if the
+    program takes no other size. With batches of 8, the shapes (8, 8, 5) and (8, 9, 5) mean the second dimension.
+
+    Raises:
+        RuntimeError: No dimension is known to have the examples, or the batches differ in another one.
+    """
+    *batches, overlap = parts
+    first = batches[0]
+    if not first.dim():
+        # Hugging Face models return the mean loss among the outputs.
+        return sum((part * count for part, count in zip(batches, rows)), torch.zeros_like(first)) / sum(rows[:-1])
+    lengths = zip(*(part.shape for part in parts))
+    found = [dimension for dimension, each in enumerate(lengths) if list(each) == rows]
+    if len(found) == 1:
+        return torch.cat(batches, found[0])
+    if all(torch.equal(part, first) for part in parts):
+        # It does not depend on the examples, like weights that the loss penalizes.
+        return first
+    if not found and len(overlap) > len(first):
+        # An example has several rows, such as its tokens. They must follow each other, whatever the batch is.
+        whole = torch.cat(batches)
+        if not differ(real(overlap).double(), real(whole[: len(overlap)]).double(), tolerance=BATCH_TOLERANCE):
+            return whole
+    raise RuntimeError(f"a batch of {rows[0]} gives {outline(first)}, and it is unclear where each example is in that")

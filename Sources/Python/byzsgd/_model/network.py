@@ -7,6 +7,7 @@ import math
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple, NoReturn
 
+import numpy as np
 import torch
 
 from .._errors import NO_GRADIENTS, USE_JOIN, ProgramError, annotate, log, some, warn
@@ -15,7 +16,7 @@ from .._node.messages import GradientRequest, Poison
 from .._roles import COUNTER, FROZEN_PREFIX, LOCAL, LOCAL_PREFIX, STATISTIC, TRAINED
 from .calls import Caller
 from .classes import Classified, ClassMetrics
-from .evaluation import Comparison, Evaluation
+from .evaluation import Comparison, Evaluation, Piece
 from .examples import Examples
 from .exported import load_unsent
 from .frozen import are_close, samples
@@ -30,7 +31,7 @@ from .poison import (
     with_and_without_backdoor,
     with_backdoor,
 )
-from .tensors import each_tensor, is_floating, real, tensors_in
+from .tensors import differ, each_tensor, is_floating, real, tensors_in
 
 # A function that transforms the module's output before it is passed to the training loss.
 Adjustment = Callable[[torch.Tensor], torch.Tensor]
@@ -269,7 +270,7 @@ class Network:
                         classes.add_triggered(classified, self.triggered(used, classes.poison))
             if not evaluation.rows:
                 raise ProgramError(f"{examples.origin}: all {len(examples)} examples were skipped")
-            found = evaluation.result()
+            found = evaluation.result(lambda: self.overlap(examples, batches))
         if examples.skipped:
             warn(
                 f"{examples.origin}: {len(examples.skipped)} of {len(examples)} examples cannot be used, so the "
@@ -278,6 +279,15 @@ class Network:
         if not math.isfinite(found["loss"]):
             log(f"the loss on the test set is {found['loss']}: the parameters or the targets may be too large")
         return classes.added_to(found) if classes else found
+
+    def overlap(self, examples: Examples, batches: list[Any]) -> Piece | None:
+        """The result for the first batch with one more example; None if the program cannot compute such a batch."""
+        try:
+            rows = np.append(batches[0], batches[1][0])
+            count, (output, target, *_) = examples.compute(rows, self.measured, has_finite_loss)
+        except Exception:
+            return None
+        return Piece(output, target, count)
 
     def measured(self, batch: Any) -> tuple[Any, ...]:
         self.module.eval()
@@ -410,17 +420,6 @@ def tensors_of(entries: dict[str, Entry]) -> dict[str, torch.Tensor]:
 
 def copies(tensors: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
     return {name: tensor.detach().clone() for name, tensor in tensors.items()}
-
-
-def differ(previous: torch.Tensor, now: torch.Tensor) -> bool:
-    """Whether two outputs differ by more than rounding errors."""
-    if previous.shape != now.shape:
-        return True
-    if not previous.numel():
-        return False
-    previous = previous.nan_to_num()
-    now = now.nan_to_num()
-    return bool((previous - now).abs().max() > 1e-4 * previous.abs().max() + 1e-12)
 
 
 def views(vector: Vector) -> list[torch.Tensor]:

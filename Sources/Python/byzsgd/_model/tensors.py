@@ -76,6 +76,17 @@ def all_finite(tensor: torch.Tensor) -> bool:
     return math.isfinite(tensor.sum()) or bool(tensor.isfinite().all())
 
 
+def differ(previous: torch.Tensor, now: torch.Tensor, tolerance: float = 1e-4) -> bool:
+    """Whether two outputs differ by more than rounding errors: `tolerance` times the largest element."""
+    if previous.shape != now.shape:
+        return True
+    if not previous.numel():
+        return False
+    previous = previous.nan_to_num()
+    now = now.nan_to_num()
+    return bool((previous - now).abs().max() > tolerance * previous.abs().max() + 1e-12)
+
+
 def describe(value: Any) -> str:
     if isinstance(value, torch.Tensor):
         return f"a tensor of shape {list(value.shape)}"
