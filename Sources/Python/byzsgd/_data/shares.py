@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._errors import ProgramError
+from .._errors import ProgramError, warn
 from .columns import column, columns, each, rows, take
 from .streams import Stream, is_instance, is_stream
 
@@ -42,11 +42,12 @@ class Worker:
         # The number of the worker's examples by class, or in total if classes are unknown.
         self.examples: list[int] | None = None
 
-    def share(self, data: Any, labels: ArrayLike | None = None) -> Any:
+    def share(self, data: Any, labels: ArrayLike | None = None, *, contiguous: bool | None = None) -> Any:
         """Returns this worker's share of `data`, for experiments in which all workers have the same files.
 
-        Shares are disjoint and random, and `data.partition` in the topology determines their sizes. Of a stream, the
-        workers get the examples in turn, so it must have the same order on all of them.
+        Shares are disjoint, and `data.partition` in the topology determines their sizes. They are random unless you ask
+        for contiguous ones. Of a stream, the workers get the examples in turn, so it must have the same order on all of
+        them.
 
         Args:
             data: A tuple or dictionary of arrays, tensors or tables with a row for each example, a single one of these,
@@ -54,6 +55,10 @@ class Worker:
                 Face, a generator, or another iterable without a length.
             labels: The class of each example, of shape (examples,). Partitions by class need it. By default, it is the
                 last entry of a tuple.
+            contiguous: True if the rows form a sequence, such as the tokens of a text or a time series. Each worker
+                then gets one unbroken part. False if they are independent examples. The default is like False, but
+                warns if `data` may be a sequence: a text, a list of numbers, or a single array or table of up to two
+                dimensions, without `labels`.
 
         Returns:
             The worker's examples in the form of `data`, with arrays for tables. A DataLoader accepts the share of any
@@ -61,7 +66,7 @@ class Worker:
 
         Raises:
             ProgramError: `data` is a DataLoader, its parts differ in length, or the partition needs `labels` or a
-                length that is missing.
+                length that is missing. Or `contiguous` is set for a stream, or with a partition by class.
 
         Examples:
             ```python
@@ -73,6 +78,8 @@ class Worker:
         if hasattr(data, "batch_sampler"):
             raise ProgramError("worker.share takes a data set, not a DataLoader: make the DataLoader from its result")
         if is_stream(data):
+            if contiguous:
+                raise ProgramError("contiguous=True needs the length of the data, but worker.share got a stream")
             return self._share_stream(data)
         parts = columns(data, "worker.share")
         if parts is None and hasattr(data, "ndim"):
@@ -80,7 +87,12 @@ class Worker:
         if labels is None and isinstance(parts, tuple):
             labels = parts[-1]
         count = len(data) if parts is None else rows(parts)
-        mine = np.sort(shares(self.partition, count, labels, self.count, self.seed)[self.index])
+        mine = np.sort(shares(self.partition, count, labels, self.count, self.seed, bool(contiguous))[self.index])
+        if contiguous is None and labels is None and len(mine) < count and may_be_sequence(data):
+            warn(
+                "worker.share got rows without targets, and gives each worker a random selection of them: pass "
+                "contiguous=True if they form a sequence, such as a text or a time series, and otherwise False"
+            )
         self.examples = [len(mine)]
         if self.partition[0] in ("dirichlet", "classes") and count:
             classes = np.asarray(labels)
@@ -89,6 +101,9 @@ class Worker:
         if is_instance(data, "datasets", "Dataset"):
             # Trainer removes unused columns and groups by length only with this class.
             return data.select(mine)
+        if contiguous and isinstance(data, (str, bytes, list)):
+            # Programs slice a sequence, which a `Share` does not permit.
+            return data[mine[0] : mine[-1] + 1] if len(mine) else data[:0]
         return Share(data, mine) if parts is None else each(parts, lambda part: take(part, mine))
 
     def _share_stream(self, data: Any) -> Any:
@@ -101,8 +116,15 @@ class Worker:
         return stream_share(data, 0, 1) if kind == "own" else stream_share(data, self.index, self.count)
 
 
+def may_be_sequence(data: Any) -> bool:
+    """Whether `data`, which is not empty, has the form of a text or a time series."""
+    if isinstance(data, list):
+        return isinstance(data[0], (int, float, np.number))
+    return isinstance(data, (str, bytes)) or getattr(data, "ndim", None) in (1, 2)
+
+
 def shares(
-    partition: tuple[str, float], length: int, labels: ArrayLike | None, count: int, seed: int
+    partition: tuple[str, float], length: int, labels: ArrayLike | None, count: int, seed: int, contiguous: bool = False
 ) -> list[NDArray[Any]]:
     """The indices of the examples of each of `count` workers, by the rules of `data.partition`.
 
@@ -110,17 +132,19 @@ def shares(
     """
     (kind, value) = partition
     random = np.random.default_rng([seed, 0])
-    order = random.permutation(length)
+    order = np.arange(length) if contiguous else random.permutation(length)
     if kind == "equal":
-        return [order[index::count] for index in range(count)]
+        return np.array_split(order, count) if contiguous else [order[index::count] for index in range(count)]
     if kind == "own":
         return [order] * count
     if kind == "sizes":
         result = cut(order, np.arange(1, count + 1) ** -float(value))
     else:
         classes = None if labels is None else np.asarray(labels)
+        field = "training.public_examples" if kind == PUBLIC else f"data.partition '{kind}'"
+        if contiguous:
+            raise ProgramError(f"{field} selects rows by their class, but worker.share got contiguous=True")
         if classes is None or classes.shape != (length,):
-            field = "training.public_examples" if kind == PUBLIC else f"data.partition '{kind}'"
             raise ProgramError(f"{field} needs the class of each example: call worker.share(data, labels)")
         if kind == PUBLIC:
             return [public_sample(classes, int(value), seed)] * count
