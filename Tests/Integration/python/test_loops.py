@@ -1,10 +1,12 @@
 """A script's loops do what they say, or the run warns."""
 
+import numpy as np
 import pytest
 import torch
 from node import Node
 from test_join import COMMON, complete, counting, interrupted, said, say
 from torch import nn
+from torch.utils.data import DataLoader, DistributedSampler, RandomSampler, WeightedRandomSampler
 
 import byzsgd
 
@@ -107,3 +109,86 @@ def test_other_ways_to_skip_epochs_get_a_warning(tmp_path, numbers, has_state):
     with Node(resuming(numbers), state=state) as node:
         node.begin_gradient(COMMON, 18)
         assert "skips epochs itself" in node.answer()["warnings"][0]
+
+
+def reloading(make):
+    """A script of three epochs, each of which passes `make(epoch)` to `run.loader`."""
+
+    def body(run, step, _):
+        for epoch in run.epochs(3):
+            for rows in run.loader(make(epoch)):
+                say("rows", *np.ravel(rows).tolist())
+                step()
+
+    return counting(body)
+
+
+def weights(node, steps):
+    """The numbers of examples that the worker reports in these steps."""
+    found = []
+    for step in steps:
+        node.begin_gradient(COMMON, step)
+        found.append(node.answer()["training_examples"])
+    return found
+
+
+@pytest.mark.parametrize(
+    "sampler",
+    [
+        range,
+        lambda count: RandomSampler(range(count), num_samples=4),
+        lambda count: WeightedRandomSampler([1] * count + [0], num_samples=4),
+    ],
+    ids=["in order", "random", "weighted"],
+)
+def test_the_weight_follows_the_data_also_after_a_restart(tmp_path, sampler):
+    program = reloading(lambda epoch: DataLoader(range(10), sampler=sampler([3, 9, 5][epoch])))
+    with Node(program, steps=6, state=str(tmp_path)) as node:
+        assert weights(node, range(4)) == [3, 3, 9, 9]
+    with Node(program, steps=6, state=str(tmp_path)) as node:
+        assert weights(node, range(3, 6)) == [9, 5, 5]
+
+
+def test_the_weight_is_that_of_an_epochs_first_loader():
+    def body(run, step, _):
+        loaders = [run.loader(DataLoader(range(count))) for count in (3, 50)]
+        for _ in run.epochs(2):
+            for _ in zip(*loaders):
+                step()
+
+    with Node(counting(body), steps=4) as node:
+        assert weights(node, range(4)) == [3] * 4
+
+
+class Unsized:
+    def __init__(self, count):
+        self.count = count
+
+    def __iter__(self):
+        return iter(range(self.count))
+
+
+@pytest.mark.parametrize(
+    "make, warns",
+    [
+        (lambda _: DataLoader(range(5)), True),
+        (lambda _: DataLoader(range(5), shuffle=True, generator=torch.Generator()), True),
+        (lambda _: Unsized(5), True),
+        (lambda _: DataLoader(range(4)), False),
+        (lambda _: DataLoader(range(5), shuffle=True), False),
+        (lambda _: Unsized(3), False),
+    ],
+    ids=["long", "seeded", "long stream", "short", "shuffled", "short stream"],
+)
+def test_a_loader_that_begins_anew_warns_of_unread_batches(make, warns):
+    with Node(reloading(make), steps=12) as node:
+        complete(node)
+        assert node.printed().count("may never be used") == warns
+
+
+def test_a_sampler_that_is_made_in_each_epoch_gets_another_order():
+    rows = range(100)
+    with Node(reloading(lambda _: DataLoader(rows, 5, sampler=DistributedSampler(rows, 1, 0))), steps=3) as node:
+        complete(node)
+        assert len(set(said(node, "rows"))) == 3
+        assert "warning" not in node.printed()

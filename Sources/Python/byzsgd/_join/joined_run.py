@@ -66,7 +66,8 @@ class JoinedRun:
     def loader(self, batches: Batches, accumulate: int = 1) -> Batches:
         """Gives a loader the length of the run's epochs, which is the same at every site.
 
-        A site with few examples repeats them in an epoch. One with many continues in the next epoch.
+        A site with few examples repeats them in an epoch. One with many continues in the next epoch, if you
+        call this before `epochs`. A call inside an epoch begins with the first batch.
 
         Args:
             batches: A DataLoader, or anything else that can be iterated several times. It needs no length.

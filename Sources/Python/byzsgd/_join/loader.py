@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import math
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from .._errors import ProgramError
+from torch.utils.data import RandomSampler, SubsetRandomSampler, WeightedRandomSampler
+
+from .._errors import ProgramError, warn
 from .._model import generators
 from .loop import Loop
 
@@ -35,8 +38,10 @@ class Loader:
             self._number = len(loop.loaders)
             loop.loaders.append(self)
         self._is_measured = False
+        # Samplers shuffle by the number of the pass, so the loaders of different epochs must not all begin with 0.
+        self._first_pass = loop.machine.epoch.number if loop.machine.epoch else 0
         # The current pass: its number, its remaining batches, how many were taken, and what has decided its order.
-        self._pass = 0
+        self._pass = self._first_pass
         self._taken = 0
         self._rest: Iterator[Any] | None = None
         self._order: dict[str, Any] | None = None
@@ -65,7 +70,10 @@ class Loader:
         while loop.machine.remaining_steps and idle < max_idle:
             steps = loop.machine.steps_taken
             loop.begin_batch()
-            yield self._next()
+            batch = self._next()
+            if loop.machine.remaining_steps == 1:
+                self._warn_of_unread_batches()
+            yield batch
             count += 1
             idle = idle + 1 if loop.machine.steps_taken == steps else 0
             if self.ends_with_pass and idle and loop.machine.remaining_steps == 1 and self.is_at_end_of_pass:
@@ -109,6 +117,21 @@ class Loader:
     @property
     def _is_kept(self) -> bool:
         return self._number is not None and not hasattr(getattr(self.batches, "batch_sampler", None), "sample_rate")
+
+    def _warn_of_unread_batches(self) -> None:
+        """Warns in an epoch's last step if the script begins the same order anew in each epoch, and never ends it.
+
+        It may have other data in each epoch, so a new loader cannot simply continue where the previous one has stopped.
+        """
+        machine = self._loop.machine
+        is_made_anew = self._first_pass > 0 and self._pass == self._first_pass
+        is_longer = (self.steps_alone or math.inf) > machine.clock.epoch_steps
+        if is_made_anew and is_longer and not machine.is_in_missed_epoch and not is_shuffled(self.batches):
+            warn(
+                "run.loader was called inside an epoch that ends before the loader's last batch. Each such call begins "
+                "with the first batch, so the last ones may never be used: call run.loader once before run.epochs, or "
+                "give the DataLoader shuffle=True and no generator"
+            )
 
     def _next(self) -> Any:
         # The first pass may be at its end.
@@ -160,3 +183,13 @@ class Loader:
             for _ in itertools.islice(rest, self._taken):
                 pass
         return itertools.chain(first, rest)
+
+
+def is_shuffled(batches: Any) -> bool:
+    """Whether a loader is known to have another order each time that it is made. A generator may be seeded alike."""
+    batch_sampler = getattr(batches, "batch_sampler", None)
+    sampler = getattr(batch_sampler, "sampler", None)
+    if isinstance(sampler, (RandomSampler, SubsetRandomSampler, WeightedRandomSampler)):
+        return sampler.generator is None
+    # A DistributedSampler, or the Poisson sampling of Opacus.
+    return getattr(sampler, "shuffle", None) is True or hasattr(batch_sampler, "sample_rate")

@@ -10,6 +10,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from typing import Any
 
 import torch
+from torch.utils.data import RandomSampler, WeightedRandomSampler
 
 from .._data.names import classes_of, misnumbered
 from .._errors import ProgramError, log, warn
@@ -62,6 +63,7 @@ class Loop:
         self.stays_at_site = first.stays_at_site
         # The same number as it follows from the length of the first loader.
         self._steps_by_loader: int | None = None
+        # The examples of the first loader in the latest epoch, which are the worker's weight in `fedavg`.
         self._training_examples: int | None = None
         # The start, stop and step of the epochs' numbers, for each loop that the script has begun.
         self._ranges: list[list[int]] = []
@@ -138,7 +140,8 @@ class Loop:
     def begin_batches(self, batches: Any, steps_of_pass: int | None) -> None:
         """A loader begins to yield the batches of the epoch. Without a run, it would have so many steps."""
         self._check_classes(batches)
-        self._training_examples = self._training_examples or count_examples(batches)
+        if not self.machine.has_loader or not self._training_examples:
+            self._training_examples = count_examples(batches) or self._training_examples
         self.check_budget(steps_of_pass, batches)
         for schedule in self.runtime.schedules:
             schedule.forget_moves()
@@ -298,7 +301,7 @@ def run_step(request: GradientRequest) -> RunStep:
 
 
 def count_examples(batches: Any) -> int | None:
-    """The number of examples in a pass of a DataLoader; None for a stream, or a loader that may keep it private."""
+    """The number of examples that a DataLoader draws from; None for a stream, or a loader that may keep it private."""
     # The loaders of Opacus have no fixed batch size.
     if getattr(batches, "batch_size", None) is None:
         # The loader of Hugging Face's Trainer keeps its batch size and its sampler in a batch sampler.
@@ -306,7 +309,13 @@ def count_examples(batches: Any) -> int | None:
     if getattr(batches, "batch_size", None) is None:
         return None
     try:
+        sampler = batches.sampler
+        # The length of these two is the number of draws, which the script chooses.
+        if isinstance(sampler, WeightedRandomSampler):
+            return int(sampler.weights.count_nonzero())
+        if isinstance(sampler, RandomSampler):
+            return len(sampler.data_source)
         # Each rank of a worker samples only its part.
-        return len(batches.sampler) * getattr(batches.sampler, "num_replicas", 1)
+        return len(sampler) * getattr(sampler, "num_replicas", 1)
     except (AttributeError, TypeError, NotImplementedError):
         return None
