@@ -141,6 +141,12 @@ private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation 
     #expect(try findingsOfApp([alternating, alternating, alternating]) == [])
   }
 
+  @Test func aSuppressedTensorComesWithARuleAndItsRisk() {
+    let sentence = Finding.suppressedTensor(name: "table", discarded: 0.9).sentence
+    #expect(sentence.contains("training.aggregation: caf or mda"))
+    #expect(sentence.hasSuffix("attackers may then do more harm"))
+  }
+
   @Test func classesHaveTheirNames() throws {
     let result = try run(tests: [good, good, good], validations: [good])
     #expect(result.text.ranges(of: "lowest recall 0.8000 (class 'ill')").count == 2)

@@ -7,7 +7,7 @@ extension Finding {
   /// The sentence that follows a list of findings.
   package static let reference = "for possible causes and remedies, see Documentation/reference/findings.md"
 
-  /// What was measured, without a full stop.
+  /// What was measured, and for some findings a setting that helps. It has no full stop.
   package var sentence: String {
     switch self {
     case .risenLoss(let data, let initial, let last):
@@ -16,7 +16,8 @@ extension Finding {
       return "the last evaluation gave no finite \(data) loss; the first gave \(readable(initial))"
     case .suppressedTensor(let name, let discarded):
       return "the rule discarded \(percent(discarded)) of some workers' updates of \(name.sanitized), in coordinates "
-        + "that few workers change"
+        + "that few workers change; training.aggregation: caf or mda keeps such updates, but attackers may then do "
+        + "more harm"
     case .identicalUpdates(let workers):
       return "\(shortList(workers.map(\.description))) sent identical updates in most steps"
     case .differingEvaluations(let metric, let round, let lowest, let highest):

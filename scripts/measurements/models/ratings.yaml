@@ -1,0 +1,5 @@
+# The job of "Rare rows of an embedding" in Documentation/measurements/worst-cases.md.
+model: {python: ratings.py}
+training: {steps: 150, batch: 64, evaluate_every: 150}
+servers: {count: 1}
+workers: {count: 7, byzantine: 2}
