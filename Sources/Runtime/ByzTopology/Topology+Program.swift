@@ -28,12 +28,25 @@ extension Topology {
       let app = client.map {
         FlowerContext(
           scripts: model.source.scripts, workers: quorums.workers.indexLimit, worker: $0.index,
-          randomStream: $0 == node ? $0.index : 0, serverMomentum: momentum ?? 0, isWeighted: rule.isWeighted)
+          getsPartitionKeys: getsPartitionKeys($0), randomStream: $0 == node ? $0.index : 0,
+          serverMomentum: momentum ?? 0, isWeighted: rule.isWeighted)
       }
       let path = node.map(hasData) == false ? nil : data ?? model.dataPath
       options.workspace = Workspace(data: path, maxMegabytes: launch.maxMegabytes, app: app)
     }
     return options
+  }
+
+  /// Whether the Flower client of `worker` gets `partition-id` and `num-partitions` although nobody has stated them.
+  ///
+  /// Apps recognise Flower's simulation by these keys, and may then train on demonstration data. So a worker does not
+  /// get them if it may have data of its own: in its `data`, in `data.path` on its host, or named in a `node_config`.
+  package func getsPartitionKeys(_ worker: NodeID) -> Bool {
+    guard let app = model.python, app.isFlowerApp, let placement = nodes[worker] else { return false }
+    let dataOnHost: String? = placement.resolvedSite == nil ? nil : app.dataPath
+    if let ownData = placement.dataPath ?? dataOnHost, ownData != app.source.directory { return false }
+    let arguments: [String] = app.options.allArguments + placement.program.allArguments + app.lastArguments
+    return !arguments.contains { $0.hasPrefix("--node-config") }
   }
 
   /// How long the program of `node` may take for a step or an evaluation; nil for no limit.

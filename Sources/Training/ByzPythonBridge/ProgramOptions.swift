@@ -79,6 +79,8 @@ package struct FlowerContext: Encodable, Hashable, Sendable {
   let server, client: FlowerScript?
   /// The number of workers, and the index of the one whose client the process makes.
   let workers, worker: Int
+  /// See `Topology.getsPartitionKeys(_:)`.
+  let getsPartitionKeys: Bool
   /// Decides, with the seed, what the client draws while it is loaded. All servers must draw the same initial model.
   let randomStream: Int
   /// The coefficient of the classical momentum at the servers, which replaces that of FedAvgM; 0 without one.
@@ -87,12 +89,14 @@ package struct FlowerContext: Encodable, Hashable, Sendable {
   let isWeighted: Bool
 
   package init(
-    scripts: FlowerScripts?, workers: Int, worker: Int, randomStream: Int, serverMomentum: Double, isWeighted: Bool
+    scripts: FlowerScripts?, workers: Int, worker: Int, getsPartitionKeys: Bool, randomStream: Int,
+    serverMomentum: Double, isWeighted: Bool
   ) {
     server = scripts?.server
     client = scripts?.client
     self.workers = workers
     self.worker = worker
+    self.getsPartitionKeys = getsPartitionKeys
     self.randomStream = randomStream
     self.serverMomentum = serverMomentum
     self.isWeighted = isWeighted

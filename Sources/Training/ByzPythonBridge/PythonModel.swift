@@ -269,8 +269,9 @@ extension PythonModel: WorkloadKind {
       "run_config": FlowerSettings.schema.described(
         "For a Flower app: numbers, texts and booleans by name, which replace those of `[tool.flwr.app.config]`."),
       "node_config": FlowerSettings.schema.described(
-        "For a Flower app: the `context.node_config` of all workers. By default, `partition-id` is the worker's index, "
-          + "and `num-partitions` the number of workers."),
+        "For a Flower app: the `context.node_config` of all workers. The values `\"{index}\"` and `\"{count}\"` become "
+          + "the worker's index and the number of workers. A worker with neither a `node_config` nor [data of its own]"
+          + "(../guides/flower.md#the-node-configuration) gets these as `partition-id` and `num-partitions`."),
       "roles": FlowerSettings.schema.described(
         "For a Flower app: `trained`, `statistic` or `counter` for [arrays whose names do not show their role]"
           + "(../guides/flower.md#statistics-and-counters), by name or by a pattern such as `\"*.mean\"`."),

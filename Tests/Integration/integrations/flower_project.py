@@ -20,6 +20,8 @@ training: {aggregation: fedavg}
 servers: {count: 1, byzantine: 0}
 workers: {count: 3, byzantine: 0}
 """
+# The field of a model with which workers get their partition even if they have data of their own.
+PARTITIONED = ", node_config: {partition-id: '{index}', num-partitions: '{count}'}"
 
 
 class Project:

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import numpy as np
 import pytest
 import yaml
-from flower_project import HERE, TRUSTED, VERSION, Project, free_port
+from flower_project import HERE, PARTITIONED, TRUSTED, VERSION, Project, free_port
 
 from byzsgd import ProgramError
 from byzsgd._flower import arrays
@@ -224,7 +224,8 @@ workers:
   byzantine: 0
   nodes: [{id: worker-0}, {id: worker-1, data: other/own, node_config: {partition-id: 7, name: 'a "b" ü'}}]
 """
-    project.write(nodes, model=", node_config: {name: '1', on: true}", quirk="files", optimizer={"rate": 1e-2})
+    model = ", node_config: {name: '1', on: true, partition-id: '{index}', file: '{index}-of-{count}.csv'}"
+    project.write(nodes, model=model, quirk="files", optimizer={"rate": 1e-2})
     inputs = {
         "app/words.txt": "app's, ",
         "common/own.txt": "common",
@@ -243,8 +244,8 @@ workers:
     assert "there is no directory" in project.run("simulate", "--set", "data.path=typo", directory="other", status=64)
     first, run_config = json.loads((project.output(0) / "seen.json").read_text())
     second, _ = json.loads((project.output(1) / "seen.json").read_text())
-    assert first == {"partition-id": 0, "num-partitions": 2, "name": "1", "on": True}
-    assert second == {"partition-id": 7, "num-partitions": 2, "name": 'a "b" ü', "on": True}
+    assert first == {"partition-id": 0, "file": "0-of-2.csv", "name": "1", "on": True}
+    assert second == {"partition-id": 7, "file": "1-of-2.csv", "name": 'a "b" ü', "on": True}
     assert run_config["optimizer.rate"] == 0.01
 
 
@@ -302,7 +303,7 @@ servers: {{byzantine: 0, nodes: [{{id: server-0, site: alpha, address: "tcp://12
 workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
 """
     (project.path / "data").mkdir()
-    project.write(nodes, library=library)
+    project.write(nodes, model=PARTITIONED, library=library)
     project.byzsgd("describe", "run.yaml")
     project.byzsgd("keys", "run.yaml", "--site", "alpha")
 

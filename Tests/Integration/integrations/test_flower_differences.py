@@ -102,6 +102,40 @@ def test_a_strategy_that_only_saves_the_average_gets_no_warning(run):
     assert "only one reply" not in printed
 
 
+OWN_OR_DEMONSTRATION_DATA = """
+client = ClientApp()
+
+@client.train()
+def train(message, context):
+    Path("seen.json").write_text(json.dumps(context.node_config))
+    is_simulated = "partition-id" in context.node_config
+    data = -3 if is_simulated else float(Path(context.node_config.get("file", "default.txt")).read_text())
+    content = {"arrays": ArrayRecord([np.full(1, float(data))]), "metrics": MetricRecord({"num-examples": 1})}
+    return Message(RecordDict(content), reply_to=message)
+"""
+
+
+def test_a_worker_with_data_of_its_own_gets_only_the_stated_configuration(run, tmp_path):
+    (tmp_path / "ward").mkdir()
+    (tmp_path / "ward/default.txt").write_text("30")
+    (tmp_path / "app/named.txt").write_text("60")
+    nodes = "[{id: worker-0}, {id: worker-1, data: ward}, {id: worker-2, node_config: {file: named.txt}}]"
+    options = "--set", f"workers={{byzantine: 0, nodes: {nodes}}}"
+    printed, results = run("return value(start(rounds=1).arrays)", *options, constants=OWN_OR_DEMONSTRATION_DATA)
+    assert results == [(-3 + 30 + 60) / 3] * 3
+    seen = [json.loads(path.read_text()) for path in sorted(tmp_path.glob("run/*/*/output/seen.json"))]
+    assert seen == [{"partition-id": 0, "num-partitions": 3}, {}, {"file": "named.txt"}]
+    assert "clients get partition-id, as in Flower's simulation" in printed
+
+
+def test_the_advice_for_a_missing_partition_gives_each_worker_its_share(run):
+    body = "return value(start(rounds=1).arrays)"
+    printed, _ = run(body, "--set", "model.node_config.device=cpu", status=64)
+    assert "This worker's node_config has device" in printed
+    advised = re.findall(r"node_config: ({.*'})", printed)[0]
+    assert run(body, "--set", f"model.node_config={advised}", constants="spread = 3")[1] == [4] * 3
+
+
 def test_the_weights_are_the_apps_own(run):
     body = "return value(start(lambda **options: FedAvg(weighted_by_key='site', **options), rounds=1).arrays)"
     assert "only the rule fedavg has weights" in run(body, "--set", "training.aggregation=median", status=64)[0]

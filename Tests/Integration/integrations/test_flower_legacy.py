@@ -11,7 +11,7 @@ from importlib.util import find_spec
 import flwr
 import numpy as np
 import pytest
-from flower_project import HERE, TRUSTED, Project, free_port
+from flower_project import HERE, PARTITIONED, TRUSTED, Project, free_port
 
 PAIR = ', server: server.py 3, client: "client.py --id {index}"'
 SIMULATION = ", server: -m parts.simulation"
@@ -100,7 +100,7 @@ servers: {{byzantine: 0, nodes: [{{id: server-0, site: alpha, address: "tcp://12
 workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
 """
     (project.path / "data").mkdir()
-    project.write(nodes, model=KINDS[kind])
+    project.write(nodes, model=KINDS[kind] + PARTITIONED)
     project.byzsgd("describe", "run.yaml", "--code", "app")
     project.byzsgd("keys", "run.yaml", "--site", "alpha", "--code", "app")
     project.run("launch", "--site", "alpha", "--code", "app")
@@ -228,6 +228,11 @@ def test_another_number_of_simulated_clients_is_named(project):
     assert "simulates 3 clients, but the run has 4 workers" in project.run("simulate", "--code", "app", status=64)
     project.edit("parts/simulation.py", "num_clients=3", "num_clients=9")
     assert "the data of the other clients are not used" in project.run("simulate", "--code", "app")
+
+
+def test_a_simulation_script_needs_the_partition_of_a_worker_with_a_configuration(project):
+    project.write(model=f"{SIMULATION}, node_config: {{device: cpu}}")
+    assert "the node_config lacks partition-id" in project.run("simulate", "--code", "app", status=64)
 
 
 OWN_SERVER = "server=type('Own', (flwr.server.Server,), {})(client_manager=None)"

@@ -27,6 +27,15 @@ import Testing
       ])
   }
 
+  @Test(arguments: [
+    ("{id: worker-0}", "records", true), ("{id: worker-0, data: ward}", "records", false),
+    ("{id: worker-0, host: alpha}", "records", false), ("{id: worker-0, site: alpha}", "records", false),
+    ("{id: worker-0, host: alpha}", "app", true), ("{id: worker-0, node_config: {file: a.csv}}", "app", false),
+  ]) func onlyAWorkerWithoutDataOfItsOwnGetsThePartitionKeys(worker: String, data: String, getsKeys: Bool) throws {
+    let topology = try read("workers={nodes: [\(worker)]}", "data.path=\(data)")
+    #expect(topology.getsPartitionKeys(.worker(0)) == getsKeys)
+  }
+
   @Test func itIsReadAsItWasWritten() throws {
     let topology = try read()
     #expect(try Topology(yaml: topology.yaml, file: path) == topology)

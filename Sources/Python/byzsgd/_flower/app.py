@@ -15,7 +15,6 @@ class App(abc.ABC):
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.run_config = settings.run_config
-        self.node_config = settings.node_config
 
     @abc.abstractmethod
     def run_client(self, service: Service) -> None:

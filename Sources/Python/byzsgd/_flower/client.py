@@ -37,8 +37,6 @@ class Client:
         self._app = app
         self._process = process
         self._node_id = node_id(app.settings.worker)
-        # Flower's own simulation has these two.
-        self._share = {"partition-id": app.settings.worker, "num-partitions": app.settings.workers}
         self._state = RecordDict()
         self._directory: str | None = None
         # Without its arrays; empty before the first training.
@@ -48,7 +46,6 @@ class Client:
 
     def begin(self, first: GradientRequest) -> None:
         """Loads the state for the worker's first request."""
-        self._share = {"partition-id": first.worker.index, "num-partitions": first.worker.count}
         # The further rounds of an attack have no state that matters.
         self._directory = None if first.draw else first.state
         self._state = self._read_state(first.step)
@@ -145,7 +142,7 @@ class Client:
         return Message(content, self._node_id, message.metadata.message_type, group_id=message.metadata.group_id)
 
     def _call(self, message: Message, request: GradientRequest | None, keeps_state: bool) -> Answer:
-        context = Context(RUN_ID, self._node_id, self._share | self._app.node_config, self._state, self._app.run_config)
+        context = Context(RUN_ID, self._node_id, self._app.settings.node_config, self._state, self._app.run_config)
         key = None
         if request and request.reproducible:
             key = request.worker.seed, request.worker.index, request.step, request.draw

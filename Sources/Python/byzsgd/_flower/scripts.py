@@ -25,7 +25,7 @@ from .app import App
 from .generators import pickled_without_generators
 from .output import of_other_version, refuse
 from .process import Service
-from .settings import Settings
+from .settings import PARTITION_ADVICE, Settings
 from .site import Site
 
 
@@ -70,8 +70,7 @@ class Scripts(App):
             raise ProgramError(f"{field}: {error}") from None
         if script is (settings.client or settings.server):
             words += settings.script_arguments
-        words = [word.replace("{index}", str(settings.worker)) for word in words]
-        sys.argv[:] = [str(path), *(word.replace("{count}", str(settings.workers)) for word in words)]
+        sys.argv[:] = [str(path), *map(settings.filled, words)]
         module = ModuleType("__main__")
         sys.modules["__main__"] = module
         module.__file__ = str(path)
@@ -128,7 +127,11 @@ class SimulationScript(Scripts):
     def _simulate(self, client: ClientApp, count: int) -> None:
         self._note_start()
         self._client = client
-        self.node_config = {"num-partitions": count, **self.node_config}
+        if self.settings.gets_partition_keys:
+            self.settings.node_config["num-partitions"] = count
+        # Without this key, Flower would pass the node's id to `client_fn(cid)`, which would choose another share.
+        if "partition-id" not in self.settings.node_config:
+            refuse(f"the script simulates clients, but the node_config lacks partition-id. {PARTITION_ADVICE}")
         workers = self.settings.workers
         mismatch = f"the script simulates {count} clients, but the run has {workers} workers"
         if count < workers:

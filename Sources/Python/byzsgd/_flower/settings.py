@@ -7,14 +7,30 @@ import os
 import re
 import sys
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NoReturn
 
-from .._errors import ProgramError
+from .._errors import ProgramError, annotate, some
 from .._node.secret import site_secret
 from .._node.state_files import saved_states
 
 # A pair as `flwr run --run-config` takes it, such as lr=0.1 or name="a b".
 _PAIR = re.compile(r"""\s*([^\s=]+)=("(?:[^"\\]|\\.)*"|'[^']*'|\S+)\s*""")
+
+PARTITION_ADVICE = (
+    "To give each worker a share of the same data, add to the topology's model: "
+    "node_config: {partition-id: '{index}', num-partitions: '{count}'}"
+)
+
+
+class NodeConfig(dict[str, Any]):
+    """A client's `context.node_config`. The error for a missing key says where to state it."""
+
+    def __missing__(self, key: str) -> NoReturn:
+        error = KeyError(key)
+        is_partition = key in ("partition-id", "num-partitions")
+        advice = PARTITION_ADVICE if is_partition else "State it in the node_config of the model or of the worker"
+        annotate(error, f"This worker's node_config has {some(list(self)) or 'no keys'}. {advice}")
+        raise error
 
 
 class Settings:
@@ -34,7 +50,6 @@ class Settings:
         options, self.script_arguments = parser.parse_known_args(arguments)
         self.directory = directory
         self.run_config = dict(pairs(options.run_config))
-        self.node_config = dict(pairs(options.node_config))
         self.roles = dict(pairs(options.roles))
         # Only the worker of a real run has a state.
         has_secret = "state" in workspace and os.environ.get("BYZSGD_REPRODUCIBLE") != "1"
@@ -48,6 +63,19 @@ class Settings:
         self.is_weighted: bool = context["is_weighted"]
         self.server: dict[str, Any] = context.get("server", {})
         self.client: dict[str, Any] = context.get("client", {})
+        self.gets_partition_keys: bool = context["gets_partition_keys"]
+        self.node_config = NodeConfig((key, self._resolved(value)) for key, value in pairs(options.node_config))
+        if self.gets_partition_keys:
+            self.node_config.update({"partition-id": self.worker, "num-partitions": self.workers})
+
+    def filled(self, text: str) -> str:
+        """`text` with the worker's index in place of `{index}`, and the number of workers in place of `{count}`."""
+        return text.replace("{index}", str(self.worker)).replace("{count}", str(self.workers))
+
+    def _resolved(self, value: Any) -> Any:
+        if value in ("{index}", "{count}"):
+            return int(self.filled(value))
+        return self.filled(value) if isinstance(value, str) else value
 
 
 def pairs(texts: list[str]) -> Iterator[tuple[str, Any]]:

@@ -123,6 +123,11 @@ extension CodeConsent {
       let weights = whole.rule.isWeighted ? "" : ", and the rule ignores the workers' numbers of examples"
       note("note: the app's own history has only its site's metrics\(weights)")
     }
+    if served.contains(where: { $0.role == .worker && whole.getsPartitionKeys($0) }) {
+      note(
+        "note: clients get partition-id, as in Flower's simulation. If the app then uses demonstration data, state a "
+          + "node_config, which replaces it")
+    }
     if let caveat = whole.equalWorkCaveat { note("warning: \(caveat)") }
     // A survey can reorder names, and so change what sites have compared.
     let warnsOfNoise = whole.training.privacy != nil && Confinement.current == nil
