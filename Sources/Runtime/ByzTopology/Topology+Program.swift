@@ -29,7 +29,7 @@ extension Topology {
         FlowerContext(
           scripts: model.source.scripts, workers: quorums.workers.indexLimit, worker: $0.index,
           getsPartitionKeys: getsPartitionKeys($0), randomStream: $0 == node ? $0.index : 0,
-          serverMomentum: momentum ?? 0, isWeighted: rule.isWeighted)
+          serverMomentum: momentum ?? 0, rule: rule.name)
       }
       let path = node.map(hasData) == false ? nil : data ?? model.dataPath
       options.workspace = Workspace(data: path, maxMegabytes: launch.maxMegabytes, app: app)

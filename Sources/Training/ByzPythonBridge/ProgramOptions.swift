@@ -85,12 +85,12 @@ package struct FlowerContext: Encodable, Hashable, Sendable {
   let randomStream: Int
   /// The coefficient of the classical momentum at the servers, which replaces that of FedAvgM; 0 without one.
   let serverMomentum: Double
-  /// Whether the rule takes the app's weights.
-  let isWeighted: Bool
+  /// The name of the aggregation rule.
+  let rule: String
 
   package init(
     scripts: FlowerScripts?, workers: Int, worker: Int, getsPartitionKeys: Bool, randomStream: Int,
-    serverMomentum: Double, isWeighted: Bool
+    serverMomentum: Double, rule: String
   ) {
     server = scripts?.server
     client = scripts?.client
@@ -99,7 +99,7 @@ package struct FlowerContext: Encodable, Hashable, Sendable {
     self.getsPartitionKeys = getsPartitionKeys
     self.randomStream = randomStream
     self.serverMomentum = serverMomentum
-    self.isWeighted = isWeighted
+    self.rule = rule
   }
 }
 

@@ -176,7 +176,7 @@ def test_the_advised_roles_are_complete():
         arrays.roles_of(model, {})
     advised = yaml.load(str(refusal.value).rpartition("roles: ")[2], yaml.BaseLoader)
     assert list(arrays.roles_of(model, advised).values()) == (["trained"] * 3 + ["statistic"] * 2) * 9
-    assert set(arrays.roles_of(model, {}, is_weighted=True).values()) == {"trained"}
+    assert set(arrays.roles_of(model, {}, rule="fedavg").values()) == {"trained"}
 
 
 def test_the_advised_momentum_gives_the_model_of_fedavgm(project):

@@ -184,6 +184,30 @@ def test_an_unweighted_mean_needs_the_rule_average(run):
     run(body, "--set", "training.aggregation=average")
 
 
+STATISTICS_OF_SITES = """
+client = ClientApp()
+
+def normalisation(*values):
+    return ArrayRecord({name: Array(np.full(1, float(each))) for name, each in zip(("0", "a.running_var"), values)})
+
+@client.train()
+def train(message, context):
+    arrays = normalisation(1, [2, 3, 13][context.node_config["partition-id"]])
+    return Message(RecordDict({"arrays": arrays, "metrics": MetricRecord({"num-examples": 1})}), reply_to=message)
+"""
+
+
+def test_the_advice_for_the_rule_average_gives_means_of_statistics(run):
+    body = "return start(arrays=normalisation(0, 1), rounds=1).arrays['a.running_var'].numpy().item()"
+    average = "--set", "training.aggregation=average"
+    printed, medians = run(body, *average, constants=STATISTICS_OF_SITES)
+    assert medians == [3] * 3
+    roles = re.findall(r"medians of the statistics a.running_var\. .* set model.roles to ({.*?})", printed)[0]
+    printed, means = run(body, *average, "--set", f"model.roles={roles}", constants=STATISTICS_OF_SITES)
+    assert means == [6] * 3
+    assert "medians" not in printed
+
+
 def test_an_own_loop_needs_its_number_of_rounds(run):
     loop = """
         arrays = ZERO

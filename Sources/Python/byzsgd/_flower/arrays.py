@@ -19,6 +19,9 @@ from .._roles import COUNTER, STATISTIC, TRAINED, are_positions, assigned, possi
 
 Arrays = dict[str, NDArray[Any]]
 
+# Advice for the rule average, with which the servers take medians of statistics.
+FOR_MEANS = f"For means of all arrays, as in Flower, set model.roles to {{'*': {TRAINED}}}"
+
 
 def arrays_in(record: ArrayRecord) -> Arrays:
     try:
@@ -60,10 +63,10 @@ class Layout:
     Args:
         initial: The arrays of that message.
         patterns: The roles that the topology names, by patterns of names. The last one that matches counts.
-        is_weighted: Whether the rule averages statistics like all other arrays, so that none need be known.
+        rule: The name of the run's aggregation rule.
     """
 
-    def __init__(self, initial: Arrays, patterns: Mapping[str, str], is_weighted: bool) -> None:
+    def __init__(self, initial: Arrays, patterns: Mapping[str, str], rule: str) -> None:
         for name, array in initial.items():
             if array.dtype.kind not in "biuf" or not np.isfinite(array).all():
                 raise UnsupportedError(f"the initial array {name!r} must have finite real numbers: keep it out of them")
@@ -72,10 +75,10 @@ class Layout:
         self._shapes = {name: array.shape for name, array in initial.items()}
         self._types = {name: array.dtype for name, array in initial.items()}
         # A vector has no empty parts.
-        roles = {name: role for name, role in roles_of(initial, patterns, is_weighted).items() if initial[name].size}
+        roles = {name: role for name, role in roles_of(initial, patterns, rule).items() if initial[name].size}
         self.trained = [name for name, role in roles.items() if role == TRAINED]
         self._measured = [name for name, role in roles.items() if role != TRAINED]
-        self.has_statistics = STATISTIC in roles.values()
+        self.statistics = [name for name, role in roles.items() if role == STATISTIC]
         if not any(initial[name].dtype.kind == "f" for name in self.trained):
             raise UnsupportedError(
                 "the app must begin with a model of floating-point arrays that can be averaged, which trees and "
@@ -152,24 +155,25 @@ def is_rounded_away(values: NDArray[Any], changes: NDArray[Any]) -> bool:
     return bool((np.abs(values - values.astype(np.float32)) > np.maximum(0.01 * np.abs(changes), 1e-5)).any())
 
 
-def roles_of(arrays: Arrays, patterns: Mapping[str, str], is_weighted: bool = False) -> dict[str, str]:
+def roles_of(arrays: Arrays, patterns: Mapping[str, str], rule: str | None = None) -> dict[str, str]:
     """The role of each array: the one that the topology names, or else the one that follows from its name and type."""
     roles = assigned({name: array.dtype.kind != "f" for name, array in arrays.items()}, None)
     normalisations = batch_normalisations(arrays)
     roles.update((name, STATISTIC) for layer in normalisations for name in layer[2:])
-    known = {name for name, role in roles.items() if role == STATISTIC}
+    # Only its own name takes the median from a statistic, unless the rule has no defence anyway.
+    known = {name for name, role in roles.items() if role == STATISTIC and rule != "average"}
     for pattern, role in patterns.items():
         if role not in (TRAINED, STATISTIC, COUNTER):
             raise ProgramError(f"roles: {pattern} must be {TRAINED}, {STATISTIC} or {COUNTER}, not {role!r}")
         names = [name for name in arrays if name == pattern or fnmatchcase(name, pattern)]
         if not names:
             raise ProgramError(f"roles: no array is called {pattern!r}; the app has {some(list(arrays))}")
-        # Only its own name takes the median from a statistic.
         roles.update((name, role) for name in names if name == pattern or name not in known)
     explained = {name for layer in normalisations for name in layer}
     suspects = possible_statistics(arrays)
     undecided = [name for pair in zip(suspects[::2], suspects[1::2]) if pair[1] not in explained for name in pair]
-    if undecided and not patterns and not is_weighted:
+    # fedavg averages statistics like all other arrays, so none need be known.
+    if undecided and not patterns and rule != "fedavg":
         line = ", ".join(f"{name}: {STATISTIC}" for name in dict.fromkeys(undecided))
         raise ProgramError(
             f"the arrays have no names, and {some(undecided)} may be means and variances of a normalisation, which an "

@@ -12,7 +12,7 @@ from flwr.app import Error, Message, RecordDict
 from .._errors import ProgramError, UnsupportedError, warn, warnings
 from .._node.messages import GradientAnswer, GradientRequest
 from .._node.metrics import finite
-from .arrays import Arrays, only_arrays, with_arrays
+from .arrays import FOR_MEANS, Arrays, only_arrays, with_arrays
 from .client import Client
 from .metrics import count_examples, is_usable, set_weight, training_loss, weight_in, with_central_metrics
 from .node import Node
@@ -157,7 +157,7 @@ class DryRun(Rounds):
         if self._plain_mean and self._are_equal(arrays, self._plain_mean):
             raise UnsupportedError(
                 "the app's server gives all sites the same weight, but fedavg weights them by their examples: add to "
-                "the topology training: {aggregation: average}"
+                "the topology training: {aggregation: average}" + f". {FOR_MEANS}" * bool(self.node.layout.statistics)
             )
         super()._reject_other_average(arrays)
 

@@ -60,7 +60,8 @@ class Settings:
         self.worker: int = context["worker"]
         self.random_stream: int = context["random_stream"]
         self.server_momentum: float = context["server_momentum"]
-        self.is_weighted: bool = context["is_weighted"]
+        self.rule: str = context["rule"]
+        self.is_weighted = self.rule == "fedavg"
         self.server: dict[str, Any] = context.get("server", {})
         self.client: dict[str, Any] = context.get("client", {})
         self.gets_partition_keys: bool = context["gets_partition_keys"]

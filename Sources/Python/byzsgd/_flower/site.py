@@ -11,12 +11,12 @@ from typing import Any
 import numpy as np
 from flwr.app import ArrayRecord, Context, Message, RecordDict
 
-from .._errors import UnsupportedError, annotate, warn
+from .._errors import UnsupportedError, annotate, some, warn
 from .._node.bridge import Bridge
 from .._node.workspace import making_room
 from . import strategies
 from .app import App
-from .arrays import Arrays, Layout, arrays_in, only_arrays, record_of
+from .arrays import FOR_MEANS, Arrays, Layout, arrays_in, only_arrays, record_of
 from .backup import Backup
 from .client import Client
 from .grid import RUN_ID, SERVER_ID, SiteGrid
@@ -184,12 +184,14 @@ class Site:
     def _begin(self, initial: Arrays, is_shared: bool) -> Rounds:
         """`is_shared` says whether the run's servers should have made the same `initial` model."""
         settings = self._app.settings
-        node = Node(self._bridge, Layout(initial, settings.roles, settings.is_weighted), initial)
+        node = Node(self._bridge, Layout(initial, settings.roles, settings.rule), initial)
         request = node.request
         self._progress.average = initial
         self._client.begin(request)
         if not request.stays_at_site:
             self._check_momentum(node.layout)
+        if settings.rule == "average" and settings.workers > 1 and node.layout.statistics:
+            warn(f"the rule average takes medians of the statistics {some(node.layout.statistics)}. {FOR_MEANS}")
         if is_shared and request.step == 0 and not self._bridge.initial_model:
             compare_initial(initial, node.model)
         kind = DryRun if request.measures_length else Evaluation if request.stays_at_site else Training
@@ -211,7 +213,7 @@ class Site:
                 "the strategy is FedAvgM, whose momentum the run's servers must apply: add to the topology "
                 f"training: {{momentum: {{coefficient: {self._progress.momentum}, form: classical, at: server}}}}"
             )
-        if self._progress.momentum and layout.has_statistics:
+        if self._progress.momentum and layout.statistics:
             warn("unlike Flower's FedAvgM, the run applies no momentum to statistics such as running means")
 
 
