@@ -77,7 +77,11 @@ extension ProgramSource {
     let names = (isFlowerApp ? [] : [name]) + pythonFiles(in: "", depth: 2)
     let calls = names.flatMap { name in kinds(in: name).map { (kind: $0, name: name) } }
     guard let start = calls.first(where: { $0.kind != "client" }), let server = FlowerScript(start.name) else {
-      return isFlowerApp ? nil : FlowerScript("server.py").map { FlowerScripts(server: $0, client: FlowerScript(name)) }
+      // The call may be in a module that the server's script imports.
+      let found: String? = names.first { $0.pathNames.last == "server.py" }
+      if isFlowerApp, found == nil || calls.isEmpty { return nil }
+      let client = FlowerScript(isFlowerApp ? calls[0].name : name)
+      return FlowerScript(found ?? "server.py").map { FlowerScripts(server: $0, client: client) }
     }
     let client = calls.first { $0.kind == "client" }?.name ?? "client.py"
     return FlowerScripts(server: server, client: start.kind == "server" ? FlowerScript(client) : nil)

@@ -169,6 +169,20 @@ def test_what_cannot_work_is_refused_before_the_run(project, config, sentence):
     assert not (project.path / "run").exists()
 
 
+@pytest.mark.parametrize(
+    "shapes, sentence",
+    [
+        ({"head": 2}, "has left out the arrays base, .* remove them from the initial arrays"),
+        ({"head": 2, "base": 3, "tree": 1}, "has added the arrays tree, .* add them to the initial arrays"),
+        ({"head": 9, "base": 3}, r"'head' from \[2\] to \[9\], .* give it to the initial one"),
+    ],
+)
+def test_the_advice_on_other_arrays_fits_their_difference(shapes, sentence):
+    layout = arrays.Layout({"head": np.zeros(2), "base": np.zeros(3)}, {}, "fedavg")
+    with pytest.raises(ProgramError, match=sentence):
+        layout.check({name: np.zeros(size) for name, size in shapes.items()}, "client")
+
+
 def test_the_advised_roles_are_complete():
     layer = [np.full((3, 2), -0.5), np.full(2, 0.9), np.full(2, -0.1), np.full(2, -0.2), np.full(2, 0.7)]
     model = {str(position): array for position, array in enumerate(layer * 9)}

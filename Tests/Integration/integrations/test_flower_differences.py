@@ -221,6 +221,19 @@ def test_an_own_loop_needs_its_number_of_rounds(run):
     assert run(loop, "--set", "training.steps=20")[1] == [20] * 3
 
 
+@pytest.mark.parametrize("sign", "+-")
+def test_a_strategy_that_applies_changes_is_told_to_use_models(run, sign):
+    body = f"""
+        class Applying(FedAvg):
+            model = 100.0
+            def aggregate_train(self, number, replies):
+                self.model {sign}= value(super().aggregate_train(number, replies)[0])
+                return ArrayRecord([np.full(1, self.model)]), None
+        start(Applying, ArrayRecord([np.full(1, 100.0)]))
+    """
+    assert "let the clients return their trained arrays" in run(body, status=64)[0]
+
+
 def test_the_number_of_nodes_is_true(run):
     assert run("return [len(grid.get_node_ids()) for _ in range(20)], start() and 0")[1] == [[[3] * 20, 0]] * 3
 

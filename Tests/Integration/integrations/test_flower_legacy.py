@@ -118,6 +118,16 @@ def test_try_says_how_to_name_scripts(project, named):
     assert "2 steps" in project.byzsgd(*words, "--", "--id", "0")
 
 
+def test_try_names_scripts_although_it_finds_no_call_of_start_server(project):
+    (project.path / "app/pyproject.toml").write_text('[project]\nname = "plain"\n')
+    (project.path / "app/server.py").write_text("from a.b.c.rounds import serve\nserve()\n")
+    for name in "parts/simulation.py", "simulated_apps.py":
+        (project.path / "app" / name).unlink()
+    assert "--set 'model.server=server.py' --set 'model.client=client.py'" in project.byzsgd("try", "app", status=64)
+    (project.path / "app/server.py").rename(project.path / "app/main.py")
+    assert "If the app consists of scripts, name them" in project.byzsgd("try", "app", status=64)
+
+
 def test_hosts_get_the_scripts_that_init_has_found(project):
     nodes = "--host", "127.0.0.1", "--servers", "1", "--port", free_port()
     project.byzsgd("init", *nodes, "--model", "app/server.py", "--output", "run.yaml")

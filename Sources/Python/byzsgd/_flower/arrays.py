@@ -98,16 +98,21 @@ class Layout:
 
     def check(self, arrays: Arrays, sender: str) -> None:
         """Refuses arrays with other names or shapes. `sender` is the part of the app that has made them."""
-        if others := sorted(set(arrays) ^ set(self._shapes)):
-            difference = f"has added or left out the arrays {some(others)}"
+        if missing := [name for name in self._shapes if name not in arrays]:
+            difference = f"has left out the arrays {some(missing)}"
+            advice = "If they are frozen, remove them from the initial arrays"
+        elif added := [name for name in arrays if name not in self._shapes]:
+            difference = f"has added the arrays {some(added)}"
+            advice = "If they are a fixed part of the model, add them to the initial arrays"
         elif changed := next((name for name in arrays if arrays[name].shape != self._shapes[name]), None):
             shapes = f"from {list(self._shapes[changed])} to {list(arrays[changed].shape)}"
             difference = f"has changed the shape of the array {changed!r} {shapes}"
+            advice = "If every trained model has that shape, give it to the initial one"
         else:
             return
         raise UnsupportedError(
-            f"the app's {sender} {difference}, but all rounds need the same arrays: give the initial model the shapes "
-            "of a trained one. With two classes, a linear model of scikit-learn has one row"
+            f"the app's {sender} {difference}, but all rounds need the same arrays. {advice}. For other causes, see "
+            "Documentation/guides/flower.md#arrays-that-change"
         )
 
     def check_integers(self, trained: Arrays) -> None:

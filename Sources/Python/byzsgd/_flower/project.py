@@ -30,7 +30,9 @@ class Project(App):
         for name, reference in self._components.items():
             if not re.fullmatch(r"\w+(\.\w+)*:[\w.]+", str(reference)):
                 raise ProgramError(
-                    f'pyproject.toml: a Flower app needs {name} = "MODULE:OBJECT" in [tool.flwr.app.components]'
+                    f'pyproject.toml has no {name} = "MODULE:OBJECT" in [tool.flwr.app.components]. If the app '
+                    "consists of scripts, name them in the topology, or with --set model.server=FILE --set "
+                    "model.client=FILE"
                 )
         if others := settings.script_arguments:
             raise ProgramError(

@@ -20,7 +20,7 @@ from .node import Node
 OTHER_AVERAGE = (
     "the strategy changes the average of the sites' arrays, as FedAdam, FedYogi, FedMedian, central differential "
     "privacy and personalised models do, but here the servers combine them into one model: use FedAvg or FedProx, and "
-    "LocalDpMod or Opacus for privacy"
+    "LocalDpMod or Opacus for privacy. If the clients return gradients or changes, let them return models"
 )
 
 
@@ -134,10 +134,13 @@ class DryRun(Rounds):
     MAX_UNDECLARED_ROUNDS = 10
     # The mean of the last replies without their weights, if they had unequal ones.
     _plain_mean: Arrays | None = None
+    # The model in the last train messages.
+    _sent: Arrays | None = None
 
     def _replies(self, own: Message, messages: list[Message]) -> tuple[list[Message], Arrays]:
         if self._progress.declared_rounds is None and self._progress.rounds >= self.MAX_UNDECLARED_ROUNDS:
             self.end()
+        self._sent = only_arrays(own.content, "server")
         content = self._client.last_reply(own, self.node)
         # Their mean differs from their median, from each of them, and from the previous mean.
         shifts = 0.1 * (2 - self._progress.rounds % 2) * (np.arange(1, len(messages) + 1) / len(messages)) ** 3
@@ -159,7 +162,20 @@ class DryRun(Rounds):
                 "the app's server gives all sites the same weight, but fedavg weights them by their examples: add to "
                 "the topology training: {aggregation: average}" + f". {FOR_MEANS}" * bool(self.node.layout.statistics)
             )
+        if self._has_applied_as_change(arrays):
+            raise UnsupportedError(
+                "the app's server adds the mean of the replies to its model, or subtracts it, but a run takes each "
+                "reply as a model: let the clients return their trained arrays, and the strategy their mean"
+            )
         super()._reject_other_average(arrays)
+
+    def _has_applied_as_change(self, arrays: Arrays) -> bool:
+        """Whether `arrays` are the previous model plus or minus the average of the replies."""
+        before, average = self._sent, self._progress.average
+        if not before or not average:
+            return False
+        change = {name: np.subtract(arrays[name], before[name], dtype=float) for name in arrays}
+        return any(self._are_equal({name: sign * change[name] for name in change}, average) for sign in (1, -1))
 
     def _shifted(self, shift: float) -> Arrays:
         model = dict(self.node.model)
