@@ -3,9 +3,14 @@
 import json
 import re
 import textwrap
+from unittest.mock import Mock
 
 import pytest
 from flower_project import Project
+from flwr.app import ConfigRecord, RecordDict
+
+from byzsgd._flower.checksums import Checksums
+from byzsgd._node.metrics import measurement
 
 APP = """
 import json, multiprocessing, random
@@ -73,6 +78,7 @@ def test_server_and_client_share_neither_globals_nor_generators(run):
         return model, is_unused, (random.random(), hash("a"))
     """)
     assert results == [[3, True, results[0][2]]] * 3
+    assert "different configurations" not in printed
     assert "only one reply" not in printed
 
 
@@ -100,6 +106,53 @@ def test_a_strategy_that_only_saves_the_average_gets_no_warning(run):
         start(lambda **options: Saving(train_metrics_aggr_fn=lambda *_: MetricRecord(), **options))
     """)
     assert "only one reply" not in printed
+
+
+def test_a_configuration_that_follows_from_the_sites_own_metrics_is_named(run, tmp_path):
+    printed, _ = run("""
+        class Adapting(FedAvg):
+            rate = 1.0
+            def configure_train(self, number, arrays, config, grid):
+                config.update(rate=self.rate, decay=0.9**number)
+                return super().configure_train(number, arrays, config, grid)
+            def aggregate_train(self, number, replies):
+                arrays, metrics = super().aggregate_train(number, replies)
+                if number == 2 and metrics["site"] > 1:
+                    self.rate /= 2
+                return arrays, metrics
+        start(Adapting, rounds=4)
+    """)
+    assert "different configurations at different workers, first seen in round 3: rate\n" in printed
+    assert "byzsgd.config" not in printed
+    summary = json.loads((tmp_path / "run/summary.json").read_text())
+    assert not any("validation" in worker for worker in summary["workers"])
+
+
+def checksums_of(*rounds):
+    """Each round is a dictionary with the configuration for each node."""
+    checksums = Checksums()
+    for configs in rounds:
+        contents = {node: RecordDict({"config": ConfigRecord(config)}) for node, config in configs.items()}
+        checksums.add([Mock(content=content, metadata=Mock(dst_node_id=node)) for node, content in contents.items()])
+    return checksums.added_to(None)["metrics"]
+
+
+@pytest.mark.parametrize(
+    "first, second, are_equal",
+    [
+        ({2: {"rate": 0.3}, 3: {"rate": 0.3}}, {4: {"rate": 0.1 + 0.2}}, True),
+        ({2: {"rate": 1}, 3: {"rate": 2}}, {3: {"rate": 2}, 2: {"rate": 1}}, True),
+        ({2: {"rate": 1}, 3: {"rate": 2}}, {2: {"rate": 2}, 3: {"rate": 1}}, False),
+        ({2: {"größe" * 20: [0.5]}}, {2: {"größe" * 20: [0.25]}}, False),
+        ({2: {}}, {2: {"freeze": True}}, False),
+        ({2: {f"{key:02}": 0 for key in range(99)}}, {2: {f"{key:02}": key // 98 for key in range(99)}}, False),
+    ],
+)
+def test_checksums_differ_from_the_round_on_in_which_a_node_gets_another_value(first, second, are_equal):
+    later = {2: {"rate": 1}}
+    metrics = checksums_of(first, later)
+    assert (metrics == checksums_of(second, later)) == are_equal
+    assert measurement(None, **metrics)["metrics"] == metrics
 
 
 OWN_OR_DEMONSTRATION_DATA = """

@@ -11,5 +11,6 @@ So schedules and saving remain the app's. The run's servers execute the app only
 
 `project.py` and `scripts.py` load the two forms of an app, and `process.py` gives its client another process.
 `observation.py` and `legacy.py` follow the strategies of Flower's two APIs. All their messages reach `site.py`, and
-`rounds.py` answers them. Nothing here needs PyTorch.
+`rounds.py` answers them. `checksums.py` shows if the workers' copies of the server disagree. Nothing here needs
+PyTorch.
 """

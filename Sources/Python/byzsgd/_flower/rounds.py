@@ -13,6 +13,7 @@ from .._errors import ProgramError, UnsupportedError, warn, warnings
 from .._node.messages import GradientAnswer, GradientRequest
 from .._node.metrics import finite
 from .arrays import FOR_MEANS, Arrays, only_arrays, with_arrays
+from .checksums import Checksums
 from .client import Client
 from .metrics import count_examples, is_usable, set_weight, training_loss, weight_in, with_central_metrics
 from .node import Node
@@ -49,6 +50,7 @@ class Progress:
         self.has_average = True
         # The result of `evaluate_fn` since the last round.
         self.central_metrics: dict[str, Any] = {}
+        self.checksums = Checksums()
 
 
 class Rounds(abc.ABC):
@@ -76,6 +78,8 @@ class Rounds(abc.ABC):
         for content in {id(message.content): message.content for message in messages}.values():
             self.check_average(only_arrays(content, "server"))
         replies, progress.average = self._replies(self._client.own_message(messages), messages)
+        # Only now, since the worker has just reported the results of the previous round.
+        progress.checksums.add(messages)
         progress.rounds += 1
         progress.replies = len(replies)
         progress.has_average = False
@@ -83,6 +87,7 @@ class Rounds(abc.ABC):
         return replies
 
     def evaluate(self, messages: list[Message]) -> list[Message]:
+        self._progress.checksums.add(messages)
         message = self._client.own_message(messages)
         has_model = len(message.content.array_records) == 1
         if has_model and self._is_average(only_arrays(message.content, "server")):
@@ -244,9 +249,11 @@ class Training(Rounds):
 
     def _results(self) -> dict[str, Any] | None:
         """What the app has measured of the node's model, if the node wants that."""
-        if not self.node.request.validates and self.node.request.step > 0:
+        request = self.node.request
+        if not request.validates and request.step > 0:
             return None
-        return with_central_metrics(self._validation, self._progress.central_metrics)
+        results = with_central_metrics(self._validation, self._progress.central_metrics)
+        return self._progress.checksums.added_to(results) if request.validates else results
 
     def _reject_other_average(self, arrays: Arrays) -> None:
         if not self._progress.reads_replies:

@@ -22,6 +22,10 @@ extension Finding {
     case .differingEvaluations(let metric, let round, let lowest, let highest):
       return "evaluate_fn gave the workers different results: in round \(round), the \(metric.sanitized) was from "
         + "\(readable(lowest)) to \(readable(highest))"
+    case .differingConfigurations(let keys, let round):
+      let names = shortList(keys.map { $0.sanitized })
+      return "the app's server sent different configurations at different workers, first seen in round \(round): "
+        + names
     case .lateWorker(let node, let arrived, let pace):
       return "\(node) arrived in time in \(percent(arrived)) of the steps\(pace.map { ": \($0.text)" } ?? "")"
     case .slowWorker(let node, let pace):

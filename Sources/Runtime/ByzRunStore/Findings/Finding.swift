@@ -21,6 +21,8 @@ package enum Finding: Codable, Equatable, Sendable {
   case identicalUpdates(workers: [NodeID])
   /// The `evaluate_fn` of a Flower app gave workers different results for the model of a round.
   case differingEvaluations(metric: String, round: Int, lowest: Double, highest: Double)
+  /// The workers' copies of a Flower app's server sent different values for these keys, at the latest in `round`.
+  case differingConfigurations(keys: [String], round: Int)
   /// A worker arrived in time in a small share of the steps. It has a `pace` if it needs longer than the others.
   case lateWorker(node: NodeID, arrived: Double, pace: Pace?)
   /// A worker needs longer than the others, and the run waits for it.
@@ -55,7 +57,9 @@ package enum Finding: Codable, Equatable, Sendable {
   /// The node that stands out; nil for a finding about the model.
   package var node: NodeID? {
     switch self {
-    case .risenLoss, .noFiniteLoss, .suppressedTensor, .identicalUpdates, .differingEvaluations: nil
+    case .risenLoss, .noFiniteLoss, .suppressedTensor, .identicalUpdates, .differingEvaluations,
+      .differingConfigurations:
+      nil
     case .lateWorker(let node, _, _), .slowWorker(let node, _), .lateAttacker(let node, _),
       .underusedWorker(let node, _, _), .distantServer(let node, _):
       node

@@ -35,7 +35,9 @@ extension RunHistory {
     // Otherwise the workers may have evaluated different models.
     let hasOneModel = topology.agreesOnInputs || topology.quorums.servers.count == 1
     let differing = hasOneModel ? rounds.differingEvaluations : nil
-    let found = [evaluated, explodedTrainingLoss, identicalUpdates(at: servers), differing]
+    let found: [Finding?] = [
+      evaluated, explodedTrainingLoss, identicalUpdates(at: servers), differing, rounds.differingConfigurations,
+    ]
     return found.compactMap(\.self) + suppressedTensors(at: servers)
   }
 

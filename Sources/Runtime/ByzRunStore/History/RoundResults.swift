@@ -38,6 +38,8 @@ package struct RoundResults: Sendable {
   private let steps: Int
   private var readers: [TailReader]
   private var results: [Downsampled<Result>]
+  /// Each worker's `Validation.checksums`.
+  private var checksums: [Downsampled<[String: Double]>]
 
   /// Reads nothing yet. Other runs than those of an app have no such results.
   package init(of topology: Topology, in directory: RunDirectory) {
@@ -48,6 +50,7 @@ package struct RoundResults: Sendable {
         path: directory.validation(of: $0), beneath: directory.root, atMost: NodeFile.validation.limit(in: topology))
     }
     results = readers.map { _ in Downsampled(unit: topology.training.evaluateEvery) }
+    checksums = readers.map { _ in Downsampled<[String: Double]>(unit: topology.training.evaluateEvery) }
   }
 
   /// These results with what the workers have written since. See `TailReader.read` for `portion`.
@@ -56,7 +59,9 @@ package struct RoundResults: Sendable {
     for index in readers.indices {
       var reader = readers[index]
       reader.read(portion: portion) { line in
-        if let found = Validation(line: Data(line), steps: steps) { new.results[index][found.step] = Result(found) }
+        guard let found = Validation(line: Data(line), steps: steps) else { return }
+        if let measured = found.measured { new.results[index][found.step] = Result(measured) }
+        if !found.checksums.isEmpty { new.checksums[index][found.step] = found.checksums }
       }
       new.readers[index] = reader
     }
@@ -82,6 +87,22 @@ package struct RoundResults: Sendable {
       }
     }
     return nil
+  }
+
+  /// The keys for which the workers' copies of the app's server have sent different values. A checksum covers all
+  /// earlier rounds, so the last difference has all keys.
+  var differingConfigurations: Finding? {
+    var firstRound: Int?
+    var keys: [String] = []
+    for (round, values) in checksums.byStep({ (own: [String: Double]) -> [String: Double]? in own }) {
+      let names: Set<String> = Set(values.flatMap { Array($0.keys) })
+      let differing: [String] = names.sorted().filter { name in values.contains { $0[name] != values[0][name] } }
+      if differing.isEmpty { continue }
+      firstRound = firstRound ?? round
+      keys = differing
+    }
+    guard let round = firstRound else { return nil }
+    return .differingConfigurations(keys: keys, round: round)
   }
 
   /// Those that most workers have reported last. A single one could invent any number of names.

@@ -34,9 +34,27 @@ extension Validation {
   private static let centralPrefix = "evaluate_fn/"
 
   /// The results of a Flower app's `evaluate_fn`, which are among `metrics`, but not of the site's own data.
-  package var centralMetrics: [String: Double] {
-    metrics.filter { $0.key.hasPrefix(Self.centralPrefix) }.reduce(into: [:]) {
-      $0[String($1.key.dropFirst(Self.centralPrefix.count))] = $1.value
+  package var centralMetrics: [String: Double] { values(after: Self.centralPrefix) }
+
+  /// As `CHECKSUM_PREFIX` and `UNMEASURED` in `checksums.py`.
+  private static let checksumPrefix = "byzsgd.config/"
+  private static let unmeasuredName = "byzsgd.unmeasured"
+
+  /// For each key of a Flower app's configuration, a checksum of the values that its server has sent up to `step`.
+  var checksums: [String: Double] { values(after: Self.checksumPrefix) }
+
+  /// Without `checksums`; nil if the worker has measured nothing, and reports only those.
+  var measured: Validation? {
+    if metrics[Self.unmeasuredName] != nil { return nil }
+    var rest = self
+    rest.metrics = metrics.filter { !$0.key.hasPrefix(Self.checksumPrefix) }
+    return rest
+  }
+
+  /// The metrics whose names begin with `prefix`, by the rest of their names.
+  private func values(after prefix: String) -> [String: Double] {
+    metrics.filter { $0.key.hasPrefix(prefix) }.reduce(into: [:]) {
+      $0[String($1.key.dropFirst(prefix.count))] = $1.value
     }
   }
 
@@ -72,7 +90,7 @@ extension RunDirectory {
         from: max(0, file.size - Validation.maxBytes), atMost: min(file.size, Validation.maxBytes))
     else { return nil }
     for text in Array(end).split(separator: UInt8(ascii: "\n")).reversed() {
-      guard var found = Validation(line: Data(text), steps: topology.training.steps) else { continue }
+      guard var found = Validation(line: Data(text), steps: topology.training.steps)?.measured else { continue }
       found.site = topology.nodes[worker]?.resolvedSite
       return found
     }

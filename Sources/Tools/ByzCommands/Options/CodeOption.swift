@@ -121,7 +121,7 @@ extension CodeConsent {
     }
     if whole.isFlowerApp, whole.quorums.workers.count > 1 {
       let weights = whole.rule.isWeighted ? "" : ", and the rule ignores the workers' numbers of examples"
-      note("note: the app's own history has only its site's metrics\(weights)")
+      note("note: the app's history, and any schedule that follows from it, has only its site's metrics\(weights)")
     }
     if served.contains(where: { $0.role == .worker && whole.getsPartitionKeys($0) }) {
       note(

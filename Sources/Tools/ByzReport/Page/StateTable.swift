@@ -76,7 +76,9 @@ extension Finding {
     case .slowWorker: "slow"
     case .underusedWorker: "little influence"
     case .distantServer: "deviating models"
-    case .risenLoss, .noFiniteLoss, .suppressedTensor, .identicalUpdates, .differingEvaluations: nil
+    case .risenLoss, .noFiniteLoss, .suppressedTensor, .identicalUpdates, .differingEvaluations,
+      .differingConfigurations:
+      nil
     }
   }
 }
