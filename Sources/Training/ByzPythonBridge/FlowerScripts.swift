@@ -95,14 +95,22 @@ extension ProgramSource {
     return names.filter { $0.hasSuffix(".py") } + deeper
   }
 
-  /// What to write if there are `presumedScripts`. As ordinary programs, they would wait at a port for ever.
+  /// What to write if there are `presumedScripts`, which as ordinary programs would wait at a port for ever, or if an
+  /// app has neither scripts nor a project file.
   package var adviceOnScripts: String? {
-    guard let scripts = presumedScripts else { return nil }
+    guard let scripts = presumedScripts else { return adviceWithoutProject }
     let options = zip(FlowerScripts.keys, scripts.all).map { "--set 'model.\($0)=\($1.command)'" }
     return "this is a Flower app of scripts. Name its directory and its scripts, each followed by any arguments, in "
       + "which {index} is the worker's number.\n  in a topology: model: "
       + "{\(Self.flowerApp(directory: directory, scripts: scripts).yaml.joined(separator: ", "))}\n"
       + "  to try it, with --sandbox if others have written it: "
       + "\(executableName) try \(directory.shellQuoted) \(options.joined(separator: " "))"
+  }
+
+  private var adviceWithoutProject: String? {
+    guard isFlowerApp, scripts == nil, isDirectory(path) else { return nil }
+    if FileManager.default.fileExists(atPath: mainFiles[0]) { return nil }
+    return "\(path.sanitized) has no \(Self.projectFile). If the app consists of scripts, name them in the topology, "
+      + "or with --set model.server=FILE --set model.client=FILE"
   }
 }

@@ -126,6 +126,8 @@ def test_try_names_scripts_although_it_finds_no_call_of_start_server(project):
     assert "--set 'model.server=server.py' --set 'model.client=client.py'" in project.byzsgd("try", "app", status=64)
     (project.path / "app/server.py").rename(project.path / "app/main.py")
     assert "If the app consists of scripts, name them" in project.byzsgd("try", "app", status=64)
+    (project.path / "app/pyproject.toml").unlink()
+    assert "If the app consists of scripts, name them" in project.byzsgd("try", "app", status=64)
 
 
 def test_hosts_get_the_scripts_that_init_has_found(project):
