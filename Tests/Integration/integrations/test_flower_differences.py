@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 import textwrap
 from unittest.mock import Mock
 
@@ -62,6 +63,7 @@ def run(tmp_path):
 
     def run(body, *options, status=0, constants=""):
         (tmp_path / "app/app.py").write_text(APP + textwrap.indent(textwrap.dedent(body), "    ") + f"\n{constants}")
+        shutil.rmtree(tmp_path / "run", ignore_errors=True)
         printed = project.run("simulate", *options, status=status)
         return printed, [json.loads(path.read_text()) for path in sorted(tmp_path.glob("run/*/*/output/result.json"))]
 
@@ -181,11 +183,11 @@ def test_a_worker_with_data_of_its_own_gets_only_the_stated_configuration(run, t
     assert "clients get partition-id, as in Flower's simulation" in printed
 
 
-def test_the_advice_for_a_missing_partition_gives_each_worker_its_share(run):
+def test_the_advice_for_a_missing_partition_gives_each_worker_its_share(run, tmp_path):
     body = "return value(start(rounds=1).arrays)"
-    printed, _ = run(body, "--set", "model.node_config.device=cpu", status=64)
-    assert "This worker's node_config has device" in printed
-    advised = re.findall(r"node_config: ({.*'})", printed)[0]
+    run(body, "--set", "model.node_config.device=cpu", status=1)
+    reasons = "\n".join(json.loads((tmp_path / "run/summary.json").read_text())["reasons"])
+    advised = re.findall(r"node_config has device\. .* model.node_config: ({.*})", reasons)[0]
     assert run(body, "--set", f"model.node_config={advised}", constants="spread = 3")[1] == [4] * 3
 
 

@@ -32,7 +32,7 @@ import Testing
     ("{id: worker-0, host: alpha}", "records", false), ("{id: worker-0, site: alpha}", "records", false),
     ("{id: worker-0, host: alpha}", "app", true), ("{id: worker-0, node_config: {file: a.csv}}", "app", false),
   ]) func onlyAWorkerWithoutDataOfItsOwnGetsThePartitionKeys(worker: String, data: String, getsKeys: Bool) throws {
-    let topology = try read("workers={nodes: [\(worker)]}", "data.path=\(data)")
+    let topology = try read("workers={nodes: [\(worker)]}", "data.path=\(data)", "security=none")
     #expect(topology.getsPartitionKeys(.worker(0)) == getsKeys)
   }
 

@@ -16,10 +16,7 @@ from .._node.state_files import saved_states
 # A pair as `flwr run --run-config` takes it, such as lr=0.1 or name="a b".
 _PAIR = re.compile(r"""\s*([^\s=]+)=("(?:[^"\\]|\\.)*"|'[^']*'|\S+)\s*""")
 
-PARTITION_ADVICE = (
-    "To give each worker a share of the same data, add to the topology's model: "
-    "node_config: {partition-id: '{index}', num-partitions: '{count}'}"
-)
+PARTITION_ADVICE = "To number the workers, set model.node_config: {partition-id: '{index}', num-partitions: '{count}'}"
 
 
 class NodeConfig(dict[str, Any]):
