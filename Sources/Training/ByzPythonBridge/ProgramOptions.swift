@@ -80,26 +80,29 @@ package struct FlowerContext: Encodable, Hashable, Sendable {
   let server, client: FlowerScript?
   /// The number of workers, and the index of the one whose client the process makes.
   let workers, worker: Int
+  /// See `Topology.getsPartitionKeys(_:)`.
+  let getsPartitionKeys: Bool
   /// Decides, with the seed, what the client draws while it is loaded. All servers must draw the same initial model.
   let randomStream: Int
   /// The optimizer at the servers, which replaces that of FedAvgM, FedAdam or FedYogi. The momentum is nil without one.
   let serverMomentum: Momentum?
   let serverLearningRate: Double
-  /// Whether the rule takes the app's weights.
-  let isWeighted: Bool
+  /// The name of the aggregation rule.
+  let rule: String
 
   package init(
-    scripts: FlowerScripts?, workers: Int, worker: Int, randomStream: Int, training: TrainingParameters,
-    isWeighted: Bool
+    scripts: FlowerScripts?, workers: Int, worker: Int, getsPartitionKeys: Bool, randomStream: Int,
+    training: TrainingParameters, rule: String
   ) {
     server = scripts?.server
     client = scripts?.client
     self.workers = workers
     self.worker = worker
+    self.getsPartitionKeys = getsPartitionKeys
     self.randomStream = randomStream
     serverMomentum = training.momentum?.location == .server ? training.momentum : nil
     serverLearningRate = training.learningRate.initial
-    self.isWeighted = isWeighted
+    self.rule = rule
   }
 }
 

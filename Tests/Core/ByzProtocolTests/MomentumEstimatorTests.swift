@@ -16,7 +16,7 @@ import Testing
     var m = gradients[0].map { _ in 0.0 }
     return gradients.map { g in
       switch form {
-      case .dampened:
+      case .dampened, .adam, .yogi:
         m = zip(m, g).map { beta * $0 + (1 - beta) * $1 }
         return m
       case .classical:

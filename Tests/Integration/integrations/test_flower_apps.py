@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import numpy as np
 import pytest
 import yaml
-from flower_project import HERE, TRUSTED, VERSION, Project, free_port
+from flower_project import HERE, PARTITIONED, TRUSTED, VERSION, Project, free_port
 
 from byzsgd import ProgramError
 from byzsgd._flower import arrays
@@ -169,6 +169,20 @@ def test_what_cannot_work_is_refused_before_the_run(project, config, sentence):
     assert not (project.path / "run").exists()
 
 
+@pytest.mark.parametrize(
+    "shapes, sentence",
+    [
+        ({"head": 2}, "has left out the arrays base, .* remove them from the initial arrays"),
+        ({"head": 2, "base": 3, "tree": 1}, "has added the arrays tree, .* add them to the initial arrays"),
+        ({"head": 9, "base": 3}, r"'head' from \[2\] to \[9\], .* give it to the initial one"),
+    ],
+)
+def test_the_advice_on_other_arrays_fits_their_difference(shapes, sentence):
+    layout = arrays.Layout({"head": np.zeros(2), "base": np.zeros(3)}, {}, "fedavg")
+    with pytest.raises(ProgramError, match=sentence):
+        layout.check({name: np.zeros(size) for name, size in shapes.items()}, "client")
+
+
 def test_the_advised_roles_are_complete():
     layer = [np.full((3, 2), -0.5), np.full(2, 0.9), np.full(2, -0.1), np.full(2, -0.2), np.full(2, 0.7)]
     model = {str(position): array for position, array in enumerate(layer * 9)}
@@ -176,7 +190,7 @@ def test_the_advised_roles_are_complete():
         arrays.roles_of(model, {})
     advised = yaml.load(str(refusal.value).rpartition("roles: ")[2], yaml.BaseLoader)
     assert list(arrays.roles_of(model, advised).values()) == (["trained"] * 3 + ["statistic"] * 2) * 9
-    assert set(arrays.roles_of(model, {}, is_weighted=True).values()) == {"trained"}
+    assert set(arrays.roles_of(model, {}, rule="fedavg").values()) == {"trained"}
 
 
 def test_the_advised_momentum_gives_the_model_of_fedavgm(project):
@@ -240,7 +254,8 @@ workers:
   byzantine: 0
   nodes: [{id: worker-0}, {id: worker-1, data: other/own, node_config: {partition-id: 7, name: 'a "b" ü'}}]
 """
-    project.write(nodes, model=", node_config: {name: '1', on: true}", quirk="files", optimizer={"rate": 1e-2})
+    model = ", node_config: {name: '1', on: true, partition-id: '{index}', file: '{index}-of-{count}.csv'}"
+    project.write(nodes, model=model, quirk="files", optimizer={"rate": 1e-2})
     inputs = {
         "app/words.txt": "app's, ",
         "common/own.txt": "common",
@@ -259,8 +274,8 @@ workers:
     assert "there is no directory" in project.run("simulate", "--set", "data.path=typo", directory="other", status=64)
     first, run_config = json.loads((project.output(0) / "seen.json").read_text())
     second, _ = json.loads((project.output(1) / "seen.json").read_text())
-    assert first == {"partition-id": 0, "num-partitions": 2, "name": "1", "on": True}
-    assert second == {"partition-id": 7, "num-partitions": 2, "name": 'a "b" ü', "on": True}
+    assert first == {"partition-id": 0, "file": "0-of-2.csv", "name": "1", "on": True}
+    assert second == {"partition-id": 7, "file": "1-of-2.csv", "name": 'a "b" ü', "on": True}
     assert run_config["optimizer.rate"] == 0.01
 
 
@@ -318,7 +333,7 @@ servers: {{byzantine: 0, nodes: [{{id: server-0, site: alpha, address: "tcp://12
 workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
 """
     (project.path / "data").mkdir()
-    project.write(nodes, library=library)
+    project.write(nodes, model=PARTITIONED, library=library)
     project.byzsgd("describe", "run.yaml")
     project.byzsgd("keys", "run.yaml", "--site", "alpha")
 

@@ -2,10 +2,16 @@
 
 import json
 import re
+import shutil
 import textwrap
+from unittest.mock import Mock
 
 import pytest
 from flower_project import Project
+from flwr.app import ConfigRecord, RecordDict
+
+from byzsgd._flower.checksums import Checksums
+from byzsgd._node.metrics import measurement
 
 APP = """
 import json, multiprocessing, random
@@ -57,6 +63,7 @@ def run(tmp_path):
 
     def run(body, *options, status=0, constants=""):
         (tmp_path / "app/app.py").write_text(APP + textwrap.indent(textwrap.dedent(body), "    ") + f"\n{constants}")
+        shutil.rmtree(tmp_path / "run", ignore_errors=True)
         printed = project.run("simulate", *options, status=status)
         return printed, [json.loads(path.read_text()) for path in sorted(tmp_path.glob("run/*/*/output/result.json"))]
 
@@ -73,6 +80,7 @@ def test_server_and_client_share_neither_globals_nor_generators(run):
         return model, is_unused, (random.random(), hash("a"))
     """)
     assert results == [[3, True, results[0][2]]] * 3
+    assert "different configurations" not in printed
     assert "only one reply" not in printed
 
 
@@ -100,6 +108,87 @@ def test_a_strategy_that_only_saves_the_average_gets_no_warning(run):
         start(lambda **options: Saving(train_metrics_aggr_fn=lambda *_: MetricRecord(), **options))
     """)
     assert "only one reply" not in printed
+
+
+def test_a_configuration_that_follows_from_the_sites_own_metrics_is_named(run, tmp_path):
+    printed, _ = run("""
+        class Adapting(FedAvg):
+            rate = 1.0
+            def configure_train(self, number, arrays, config, grid):
+                config.update(rate=self.rate, decay=0.9**number)
+                return super().configure_train(number, arrays, config, grid)
+            def aggregate_train(self, number, replies):
+                arrays, metrics = super().aggregate_train(number, replies)
+                if number == 2 and metrics["site"] > 1:
+                    self.rate /= 2
+                return arrays, metrics
+        start(Adapting, rounds=4)
+    """)
+    assert "different configurations at different workers, first seen in round 3: rate\n" in printed
+    assert "byzsgd.config" not in printed
+    summary = json.loads((tmp_path / "run/summary.json").read_text())
+    assert not any("validation" in worker for worker in summary["workers"])
+
+
+def checksums_of(*rounds):
+    """Each round is a dictionary with the configuration for each node."""
+    checksums = Checksums()
+    for configs in rounds:
+        contents = {node: RecordDict({"config": ConfigRecord(config)}) for node, config in configs.items()}
+        checksums.add([Mock(content=content, metadata=Mock(dst_node_id=node)) for node, content in contents.items()])
+    return checksums.added_to(None)["metrics"]
+
+
+@pytest.mark.parametrize(
+    "first, second, are_equal",
+    [
+        ({2: {"rate": 0.3}, 3: {"rate": 0.3}}, {4: {"rate": 0.1 + 0.2}}, True),
+        ({2: {"rate": 1}, 3: {"rate": 2}}, {3: {"rate": 2}, 2: {"rate": 1}}, True),
+        ({2: {"rate": 1}, 3: {"rate": 2}}, {2: {"rate": 2}, 3: {"rate": 1}}, False),
+        ({2: {"größe" * 20: [0.5]}}, {2: {"größe" * 20: [0.25]}}, False),
+        ({2: {}}, {2: {"freeze": True}}, False),
+        ({2: {f"{key:02}": 0 for key in range(99)}}, {2: {f"{key:02}": key // 98 for key in range(99)}}, False),
+    ],
+)
+def test_checksums_differ_from_the_round_on_in_which_a_node_gets_another_value(first, second, are_equal):
+    later = {2: {"rate": 1}}
+    metrics = checksums_of(first, later)
+    assert (metrics == checksums_of(second, later)) == are_equal
+    assert measurement(None, **metrics)["metrics"] == metrics
+
+
+OWN_OR_DEMONSTRATION_DATA = """
+client = ClientApp()
+
+@client.train()
+def train(message, context):
+    Path("seen.json").write_text(json.dumps(context.node_config))
+    is_simulated = "partition-id" in context.node_config
+    data = -3 if is_simulated else float(Path(context.node_config.get("file", "default.txt")).read_text())
+    content = {"arrays": ArrayRecord([np.full(1, float(data))]), "metrics": MetricRecord({"num-examples": 1})}
+    return Message(RecordDict(content), reply_to=message)
+"""
+
+
+def test_a_worker_with_data_of_its_own_gets_only_the_stated_configuration(run, tmp_path):
+    (tmp_path / "ward").mkdir()
+    (tmp_path / "ward/default.txt").write_text("30")
+    (tmp_path / "app/named.txt").write_text("60")
+    nodes = "[{id: worker-0}, {id: worker-1, data: ward}, {id: worker-2, node_config: {file: named.txt}}]"
+    options = "--set", f"workers={{byzantine: 0, nodes: {nodes}}}"
+    printed, results = run("return value(start(rounds=1).arrays)", *options, constants=OWN_OR_DEMONSTRATION_DATA)
+    assert results == [(-3 + 30 + 60) / 3] * 3
+    seen = [json.loads(path.read_text()) for path in sorted(tmp_path.glob("run/*/*/output/seen.json"))]
+    assert seen == [{"partition-id": 0, "num-partitions": 3}, {}, {"file": "named.txt"}]
+    assert "clients get partition-id, as in Flower's simulation" in printed
+
+
+def test_the_advice_for_a_missing_partition_gives_each_worker_its_share(run, tmp_path):
+    body = "return value(start(rounds=1).arrays)"
+    run(body, "--set", "model.node_config.device=cpu", status=1)
+    reasons = "\n".join(json.loads((tmp_path / "run/summary.json").read_text())["reasons"])
+    advised = re.findall(r"node_config has device\. .* model.node_config: ({.*})", reasons)[0]
+    assert run(body, "--set", f"model.node_config={advised}", constants="spread = 3")[1] == [4] * 3
 
 
 def test_the_weights_are_the_apps_own(run):
@@ -150,6 +239,30 @@ def test_an_unweighted_mean_needs_the_rule_average(run):
     run(body, "--set", "training.aggregation=average")
 
 
+STATISTICS_OF_SITES = """
+client = ClientApp()
+
+def normalisation(*values):
+    return ArrayRecord({name: Array(np.full(1, float(each))) for name, each in zip(("0", "a.running_var"), values)})
+
+@client.train()
+def train(message, context):
+    arrays = normalisation(1, [2, 3, 13][context.node_config["partition-id"]])
+    return Message(RecordDict({"arrays": arrays, "metrics": MetricRecord({"num-examples": 1})}), reply_to=message)
+"""
+
+
+def test_the_advice_for_the_rule_average_gives_means_of_statistics(run):
+    body = "return start(arrays=normalisation(0, 1), rounds=1).arrays['a.running_var'].numpy().item()"
+    average = "--set", "training.aggregation=average"
+    printed, medians = run(body, *average, constants=STATISTICS_OF_SITES)
+    assert medians == [3] * 3
+    roles = re.findall(r"medians of the statistics a.running_var\. .* set model.roles to ({.*?})", printed)[0]
+    printed, means = run(body, *average, "--set", f"model.roles={roles}", constants=STATISTICS_OF_SITES)
+    assert means == [6] * 3
+    assert "medians" not in printed
+
+
 def test_an_own_loop_needs_its_number_of_rounds(run):
     loop = """
         arrays = ZERO
@@ -161,6 +274,19 @@ def test_an_own_loop_needs_its_number_of_rounds(run):
     """
     assert "set training.steps to its largest number of rounds" in run(loop, status=64)[0]
     assert run(loop, "--set", "training.steps=20")[1] == [20] * 3
+
+
+@pytest.mark.parametrize("sign", "+-")
+def test_a_strategy_that_applies_changes_is_told_to_use_models(run, sign):
+    body = f"""
+        class Applying(FedAvg):
+            model = 100.0
+            def aggregate_train(self, number, replies):
+                self.model {sign}= value(super().aggregate_train(number, replies)[0])
+                return ArrayRecord([np.full(1, self.model)]), None
+        start(Applying, ArrayRecord([np.full(1, 100.0)]))
+    """
+    assert "let the clients return their trained arrays" in run(body, status=64)[0]
 
 
 def test_the_number_of_nodes_is_true(run):

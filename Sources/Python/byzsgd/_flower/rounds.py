@@ -12,7 +12,8 @@ from flwr.app import Error, Message, RecordDict
 from .._errors import ProgramError, UnsupportedError, warn, warnings
 from .._node.messages import GradientAnswer, GradientRequest
 from .._node.metrics import finite
-from .arrays import Arrays, only_arrays, with_arrays
+from .arrays import FOR_MEANS, Arrays, only_arrays, with_arrays
+from .checksums import Checksums
 from .client import Client
 from .metrics import count_examples, is_usable, set_weight, training_loss, weight_in, with_central_metrics
 from .node import Node
@@ -21,7 +22,8 @@ from .strategies import ServerOptimizer
 OTHER_AVERAGE = (
     "the strategy changes the average of the sites' arrays, as FedAdagrad, FedMedian, central differential privacy "
     "and personalised models do, but here the servers combine them into one model: use FedAvg, FedProx, FedAvgM, "
-    "FedAdam or FedYogi, and LocalDpMod or Opacus for privacy"
+    "FedAdam or FedYogi, and LocalDpMod or Opacus for privacy. If the clients return gradients or changes, let "
+    "them return models"
 )
 
 
@@ -50,6 +52,7 @@ class Progress:
         self.has_average = True
         # The result of `evaluate_fn` since the last round.
         self.central_metrics: dict[str, Any] = {}
+        self.checksums = Checksums()
 
 
 class Rounds(abc.ABC):
@@ -77,6 +80,8 @@ class Rounds(abc.ABC):
         for content in {id(message.content): message.content for message in messages}.values():
             self.check_average(only_arrays(content, "server"))
         replies, progress.average = self._replies(self._client.own_message(messages), messages)
+        # Only now, since the worker has just reported the results of the previous round.
+        progress.checksums.add(messages)
         progress.rounds += 1
         progress.replies = len(replies)
         progress.has_average = False
@@ -84,6 +89,7 @@ class Rounds(abc.ABC):
         return replies
 
     def evaluate(self, messages: list[Message]) -> list[Message]:
+        self._progress.checksums.add(messages)
         message = self._client.own_message(messages)
         has_model = len(message.content.array_records) == 1
         if has_model and self._is_average(only_arrays(message.content, "server")):
@@ -135,10 +141,13 @@ class DryRun(Rounds):
     MAX_UNDECLARED_ROUNDS = 10
     # The mean of the last replies without their weights, if they had unequal ones.
     _plain_mean: Arrays | None = None
+    # The model in the last train messages.
+    _sent: Arrays | None = None
 
     def _replies(self, own: Message, messages: list[Message]) -> tuple[list[Message], Arrays]:
         if self._progress.declared_rounds is None and self._progress.rounds >= self.MAX_UNDECLARED_ROUNDS:
             self.end()
+        self._sent = only_arrays(own.content, "server")
         content = self._client.last_reply(own, self.node)
         # Their mean differs from their median, from each of them, and from the previous mean.
         shifts = 0.1 * (2 - self._progress.rounds % 2) * (np.arange(1, len(messages) + 1) / len(messages)) ** 3
@@ -158,9 +167,22 @@ class DryRun(Rounds):
         if self._plain_mean and self._are_equal(arrays, self._plain_mean):
             raise UnsupportedError(
                 "the app's server gives all sites the same weight, but fedavg weights them by their examples: add to "
-                "the topology training: {aggregation: average}"
+                "the topology training: {aggregation: average}" + f". {FOR_MEANS}" * bool(self.node.layout.statistics)
+            )
+        if self._has_applied_as_change(arrays):
+            raise UnsupportedError(
+                "the app's server adds the mean of the replies to its model, or subtracts it, but a run takes each "
+                "reply as a model: let the clients return their trained arrays, and the strategy their mean"
             )
         super()._reject_other_average(arrays)
+
+    def _has_applied_as_change(self, arrays: Arrays) -> bool:
+        """Whether `arrays` are the previous model plus or minus the average of the replies."""
+        before, average = self._sent, self._progress.average
+        if not before or not average:
+            return False
+        change = {name: np.subtract(arrays[name], before[name], dtype=float) for name in arrays}
+        return any(self._are_equal({name: sign * change[name] for name in change}, average) for sign in (1, -1))
 
     def _shifted(self, shift: float) -> Arrays:
         model = dict(self.node.model)
@@ -229,9 +251,11 @@ class Training(Rounds):
 
     def _results(self) -> dict[str, Any] | None:
         """What the app has measured of the node's model, if the node wants that."""
-        if not self.node.request.validates and self.node.request.step > 0:
+        request = self.node.request
+        if not request.validates and request.step > 0:
             return None
-        return with_central_metrics(self._validation, self._progress.central_metrics)
+        results = with_central_metrics(self._validation, self._progress.central_metrics)
+        return self._progress.checksums.added_to(results) if request.validates else results
 
     def _reject_other_average(self, arrays: Arrays) -> None:
         if not self._progress.reads_replies:

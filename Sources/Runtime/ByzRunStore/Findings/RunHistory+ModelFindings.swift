@@ -37,7 +37,10 @@ extension RunHistory {
     // Otherwise the workers may have evaluated different models.
     let hasOneModel = topology.agreesOnInputs || topology.quorums.servers.count == 1
     let differing = hasOneModel ? rounds.differingEvaluations : nil
-    let found = [evaluated ?? findingInRounds, explodedTrainingLoss, identicalUpdates(at: servers), differing]
+    let found: [Finding?] = [
+      evaluated ?? findingInRounds, explodedTrainingLoss, identicalUpdates(at: servers), differing,
+      rounds.differingConfigurations,
+    ]
     return found.compactMap(\.self) + suppressedTensors(at: servers)
   }
 
