@@ -142,9 +142,7 @@ extension Node {
         """
       )
     }
-    if author.role == .worker, topology.quorums.workers.awaitsAll {
-      logger.error("\(topology.sentence(aboutAwaited: author))")
-    }
+    for blockage in topology.blockages(by: [author]) { logger.error("\(blockage)") }
     do {
       try directory.write(evidence, of: id, in: topology)
       logger.warning(

@@ -97,12 +97,17 @@ package final class SimulatedRun {
     let initial = try InitialModel(of: topology).parameters()
     for server in topology.quorums.serverIDs { records[server]?.watchModel(from: initial) }
     for record in records.values { record.noteReadiness() }
+    var excuse: StallExcuse?
     do {
-      _ = try simulation.run()
+      excuse = try simulation.run().excusedStall
       endPrograms()
     } catch is Stop {}
     // Nodes that ended early violate `survival`, but the summary already covers them.
-    let violations = simulation.violations.filter { $0.invariant != .survival }.map(\.description)
+    var violations = simulation.violations.filter { $0.invariant != .survival }.map(\.description)
+    if excuse == .awaitedWorker {
+      let faulty = topology.quorums.workerIDs.filter(topology.countsAsFaulty).map(\.description)
+      violations.append("stalled: quorum.workers is all, and these workers attack or fail: \(shortList(faulty))")
+    }
     display.finish()
     for (node, record) in records {
       try finish(

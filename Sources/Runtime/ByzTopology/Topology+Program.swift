@@ -40,7 +40,9 @@ extension Topology {
   /// get them if it may have data of its own: in its `data`, in `data.path` on its host, or named in a `node_config`.
   package func getsPartitionKeys(_ worker: NodeID) -> Bool {
     guard let app = model.python, app.isFlowerApp, let placement = nodes[worker] else { return false }
-    let dataOnHost: String? = placement.resolvedSite == nil ? nil : app.dataPath
+    // A worker that is started by hand needs no host, but its servers then have addresses that others can reach.
+    let spansHosts = nodes.values.contains { $0.address.map(AddressSyntax.isLocal) == false }
+    let dataOnHost = placement.resolvedSite != nil || spansHosts ? app.dataPath : nil
     if let ownData = placement.dataPath ?? dataOnHost, ownData != app.source.directory { return false }
     let arguments: [String] = app.options.allArguments + placement.program.allArguments + app.lastArguments
     return !arguments.contains { $0.hasPrefix("--node-config") }

@@ -14,6 +14,12 @@ extension Topology {
     return fitted.map { "\($0.rawValue)=null" } + ["training.cooldown_steps=\(cooldown)"]
   }
 
+  /// The assignment that keeps the usual kind of momentum in a topology that mentions none, whatever its length is.
+  package var continuedMomentum: [String] {
+    guard let momentum = training.momentum, momentum.form == .dampened, momentum.location == .worker else { return [] }
+    return ["training.momentum=\(momentum.coefficient)"]
+  }
+
   /// Says what the learning rate does if the run continues with `next`; nil if its schedule stays the same.
   ///
   /// - Parameter step: the number of steps that the run has completed; nil if that is unknown.

@@ -65,10 +65,12 @@ extension Topology {
     ]
   }
 
-  /// Says that a run with `quorum.workers: all` cannot continue with `worker`, which is convicted.
-  package func sentence(aboutAwaited worker: NodeID) -> String {
-    "the run cannot continue: quorum.workers is all, and \(worker) is convicted; remove it from the topology, or that "
-      + "field, and resume"
+  /// A sentence for each of the `convicted` nodes without which a run with `quorum.workers: all` cannot continue.
+  package func blockages(by convicted: [NodeID]) -> [String] {
+    convicted.filter { $0.role == .worker && quorums.workers.awaitsAll }.map {
+      "the run cannot continue: quorum.workers is all, and \($0) is convicted; remove that field or that worker from "
+        + "the topology, and resume"
+    }
   }
 
   /// A sentence for each role of which the run cannot spare its nodes in `lost`.

@@ -233,14 +233,16 @@ struct RunWatch {
   ///
   /// Servers keep serving unless more workers have left than may be Byzantine, so the launcher ends such a run. If they
   /// have stopped, the programs of workers that left may still save their models. Nor need a launcher that has all
-  /// nodes wait until they give up on a certificate.
+  /// nodes wait until they give up on a certificate, or wait for a convicted worker.
   private mutating func isOver(at now: MonotonicTime) -> Bool {
     // A node that serves may still get the certificate.
     let outcomes = nodes.mapValues { $0.state.isServing ? NodeOutcome(.running) : $0.state.outcome }
     let result = isOfSite ? RunResult(ofSite: outcomes) : RunResult(outcomes, in: topology)
     let signers = honestNodes { [.running, .completed].contains($0.outcome.state) }.count { $0.role == .server }
     let lacksSigners = !isOfSite && finalModel == .uncertified && signers < topology.quorums.certificateSize
-    desertion = result.outcome == .stopped || lacksSigners ? desertion ?? now : nil
+    let mayBeBlocked = !isOfSite && finalModel == .missing && topology.quorums.workers.awaitsAll
+    let isBlocked = mayBeBlocked && !directory.convictions(in: topology).blockages(in: topology).isEmpty
+    desertion = result.outcome == .stopped || lacksSigners || isBlocked ? desertion ?? now : nil
     let servers = topology.quorums.serverIDs.filter { outcomes[$0]?.state == .running }
     let limit = topology.weakQuorums(in: servers).isEmpty ? longTimeout : timeout
     if let desertion, now.milliseconds - desertion.milliseconds > limit { return true }

@@ -16,11 +16,12 @@ package struct FlowerSettings: Hashable, Sendable {
   private let field: String
   private var settings: [Setting] = []
 
-  /// Reads the field called `name`, and reports its errors. Nil if it has no values.
+  /// Reads the field called `name`, and reports its errors. Nil if it has no values, except for an empty
+  /// `node_config`, which says that clients get no keys.
   package init?(_ name: String, in field: Field) {
     self.field = name
     add(field, prefix: "")
-    if settings.isEmpty { return nil }
+    if settings.isEmpty, name != Self.nodeKey || field.value == nil { return nil }
   }
 
   private mutating func add(_ field: Field, prefix: String) {

@@ -34,7 +34,7 @@ import Testing
     return (0..<50).map { _ in (0..<3).map { _ in generator.normal() } }
   }
 
-  @Test(arguments: Momentum.Form.allCases, [0, 0.5, 0.9])
+  @Test(arguments: Momentum.Form.allCases.filter { !$0.isAdaptive }, [0, 0.5, 0.9])
   func workersFollowTheRecursion(form: Momentum.Form, beta: Double) {
     let gradients = drawnGradients()
     let expected = written(form, beta, gradients.map { $0.map(Double.init) })
@@ -46,7 +46,7 @@ import Testing
   }
 
   /// The sum of 0 and -0 is 0, and servers that sign vectors compare bits.
-  @Test(arguments: Momentum.Form.allCases)
+  @Test(arguments: Momentum.Form.allCases.filter { !$0.isAdaptive })
   func zerosThatComeFirstCount(form: Momentum.Form) {
     var estimator = MomentumEstimator(training(Momentum(coefficient: 0.5, form: form), clip: 2))
     let zeros = Vector([0, 0])
@@ -76,7 +76,7 @@ import Testing
   }
 
   /// A server with a single worker uses that worker's vector as the aggregate.
-  @Test(arguments: Momentum.Form.allCases, [0, 0.9])
+  @Test(arguments: Momentum.Form.allCases.filter { !$0.isAdaptive }, [0, 0.9])
   func serversFollowTheRecursion(form: Momentum.Form, beta: Double) throws {
     let gradients = Array(drawnGradients().prefix(9))
     let expected = written(form, beta, gradients.map { $0.map(Double.init) })

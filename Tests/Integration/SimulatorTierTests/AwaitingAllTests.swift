@@ -26,7 +26,7 @@ import Testing
     var generation = 0
     var gradients: [NodeID: Int] = [:]
     var contributorCounts: Set<Int> = []
-    /// By server: the workers that it has last reported as lacking support.
+    /// By server: the nodes that it has last reported as lacking support.
     var unsupported: [NodeID: [NodeID]] = [:]
     var stalls: [Notice] = []
   }
@@ -57,9 +57,10 @@ import Testing
 
   /// The same bits show that neither the rule's memory nor a worker's momentum has changed. A private worker pays for
   /// each of its gradients.
-  @Test func aGenerationInEachStepChangesNoBit() throws {
+  @Test(arguments: [[], ["server-3=rollback"], ["server-3=rollback", "server-2=slow:ms=100"]])
+  func aGenerationInEachStepChangesNoBit(servers: [String]) throws {
     let expected = try #require(try run(faults: ["worker-3=reversed"]).finalModel)
-    let attacked = try run(faults: ["worker-3=reversed + hold-back + complain"])
+    let attacked = try run(faults: ["worker-3=reversed + hold-back + complain"] + servers)
     #expect(attacked.generation >= Self.steps)
     #expect(attacked.finalModel == expected)
     #expect(Set(attacked.gradients.values) == [Self.steps])
@@ -85,6 +86,14 @@ import Testing
     let observed = try run("simulation.leaves={worker-2: 5}")
     #expect(observed.finalModel == nil)
     #expect(Set(observed.stalls.map(\.description)) == ["stalled: workers left: worker-2 at step 5"])
+  }
+
+  /// A Byzantine server could claim the same of any worker.
+  @Test func aWorkerThatOnlyOneServerMissesIsNotNamed() throws {
+    let links = "simulation.slow_links=[{from: [worker-2], to: [server-1], delay_ms: 60000}]"
+    let observed = try run(links, "training.steps=4", faults: ["server-3=silent"])
+    #expect(observed.unsupported[.server(0)] == [.server(1), .server(3)])
+    #expect(observed.unsupported[.server(1)] == [.worker(2)])
   }
 
   @Test func aServerNamesTheWorkerThatOnlyOthersMiss() throws {

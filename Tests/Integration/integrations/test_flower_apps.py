@@ -207,8 +207,8 @@ def test_the_advised_optimizer_gives_the_model_of_flower(project, strategy, comm
     needs_strategy("FedAvgM")
     nodes = "servers: {count: 4, byzantine: 1}\nworkers: {count: 3, byzantine: 0}\nfaults: {server-3: reversed}\n"
     project.write(nodes, strategy=strategy, quirk="sizes")
-    (training,) = re.findall(r"add to the topology (training: .*})", project.run(command, status=64))
-    project.write(nodes + training, strategy=strategy, quirk="sizes")
+    (training,) = re.findall(r"--set 'training=(.*})'", project.run(command, status=64))
+    project.write(f"{nodes}training: {training}", strategy=strategy, quirk="sizes")
     project.run(command)
     rounds = 3
     if command == "launch":

@@ -127,11 +127,13 @@ struct Mistake: CustomTestStringConvertible {
       9, "  learning_rate: {initial: 1, decay: 3}",
       "training.learning_rate.decay: unknown key; known keys: initial, decay_steps"),
     Mistake(
-      10, "  momentum: 0.9", "training.momentum: must be a mapping with the keys coefficient, form, at, not '0.9'"),
+      10, "  momentum: none",
+      "training.momentum: must be a number from 0 to below 1, or a mapping such as {at: none}, not 'none'"),
     Mistake(
       10, "  momentum: {coefficient: 1}", "training.momentum.coefficient: must be a number from 0 to below 1, not '1'"),
     Mistake(
-      10, "  momentum: {form: heavy}", "training.momentum.form: must be dampened, classical or nesterov, not 'heavy'"),
+      10, "  momentum: {form: heavy}",
+      "training.momentum.form: must be dampened, classical, nesterov, adam or yogi, not 'heavy'"),
     Mistake(10, "  momentum: {at: both}", "training.momentum.at: must be worker, server or none, not 'both'"),
     Mistake(10, "  momentom: {at: worker}", "training.momentom: unknown key; did you mean 'momentum'?"),
     Mistake(

@@ -55,6 +55,10 @@ import Testing
     let first = try topology(Self.gradients, "{steps: 30}")
     let longer = try Examples.read(first.yaml, set: first.continuedFields + ["training.steps=300"])
     #expect(longer.training.momentum?.coefficient == 0.5)
+    let other = try Topology(
+      yaml: Examples.analytic, file: "other.yaml", overriding: ["training={steps: 300}"],
+      assuming: first.continuedMomentum)
+    #expect(other.training.momentum?.coefficient == 0.5)
   }
 
   @Test func theCoefficientWaitsForTheLengthOfAnApp() throws {

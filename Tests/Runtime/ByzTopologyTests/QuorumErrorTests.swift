@@ -52,7 +52,11 @@ import Testing
     #expect(awaiting.termLines.contains("quorum.workers: all"))
   }
 
-  @Test(arguments: [(["quorum.workers=7"], "write all"), (["quorum.workers=all", "protocol=synchronous"], "no other")])
+  @Test(
+    arguments: [
+      (["quorum.workers=7"], "write all"), (["quorum.workers=every"], "must be a number or all, not 'every'"),
+      (["quorum.workers=all", "protocol=synchronous"], "no other"),
+    ])
   func otherWaysToAwaitAllAreRefused(assignments: [String], sentence: String) {
     #expect(Examples.problems(Examples.documented, set: assignments).joined().contains(sentence))
   }

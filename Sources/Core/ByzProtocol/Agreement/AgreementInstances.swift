@@ -143,13 +143,17 @@ extension AgreementInstances {
     return actions + [current.schedule(.support, after: fetching + configuration.waits.support)]
   }
 
-  /// Tells the others which momentums a late server has, and reports the workers for which n - f servers have none in
-  /// common. If a step needs all workers, a server that has them all could not know otherwise who holds the run up.
+  /// Tells the others which momentums a late server has, and reports who holds the step up. If a step needs all workers,
+  /// a server that has them all could not know that otherwise.
+  ///
+  /// It names workers that an honest server misses, or else the servers that have not announced the same as this one.
   mutating func compareMomentums(at time: Duration) -> [Action] {
     guard current.kind == .momentum, !isUnderWay else { return [] }
     let actions = update(current, at: time) { $0.agreement.announceEarly() }
-    guard let slots = instances[current]?.agreement.unsupported, !slots.isEmpty else { return actions }
-    return actions + [.report(.inputs(step: current.step, .lacksSupport(slots.map { workers[$0] })))]
+    guard let agreement = instances[current]?.agreement else { return actions }
+    let contested = agreement.contestedSlots.map { workers[$0] }
+    let dissenting = servers.indices.filter { agreement.announced[$0] != agreement.hashes }.map { servers[$0] }
+    return actions + [.report(.inputs(step: current.step, .lacksSupport(contested.isEmpty ? dissenting : contested)))]
   }
 
   var isGraceOver: Bool { instances[current]?.agreement.isGraceOver == true }

@@ -180,15 +180,18 @@ struct InputAgreement {
   }
 
   private var isQuorumSupported: Bool {
-    unsupported.map { parameters.senders - $0.count >= parameters.quorum } ?? false
+    let hashVectors = announced.compactMap(\.self)
+    guard hashVectors.count >= parameters.responsive else { return false }
+    return (0..<parameters.senders).count { Self.entry(in: $0, of: hashVectors, needing: parameters.responsive).isHash }
+      >= parameters.quorum
   }
 
-  /// The senders' slots that lack support; nil until n - f servers have announced.
-  var unsupported: [Int]? {
+  /// The slots of senders whose vector an honest server lacks, or has in another version: this server, or one of f + 1
+  /// that have announced something else. So Byzantine servers alone cannot put a sender on this list.
+  var contestedSlots: [Int] {
     let hashVectors = announced.compactMap(\.self)
-    guard hashVectors.count >= parameters.responsive else { return nil }
     return (0..<parameters.senders).filter { slot in
-      !Self.entry(in: slot, of: hashVectors, needing: parameters.responsive).isHash
+      !hashes[slot].isHash || hashVectors.count { $0[slot] != hashes[slot] } > parameters.byzantine
     }
   }
 

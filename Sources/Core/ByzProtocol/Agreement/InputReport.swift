@@ -11,7 +11,7 @@ package enum InputReport: Hashable, Sendable {
   case gaveUp
   /// The agreement of a gather has failed, and the server waits for some of these to become its witnesses.
   case lacksWitnesses([NodeID])
-  /// A step that needs all workers is late, and too few servers have one momentum of these in common.
+  /// A step that needs all workers is late, because of these workers or servers.
   case lacksSupport([NodeID])
   case missedDeadline(NodeID)
   /// A vote that has missed its deadline arrived this long after n - f others.

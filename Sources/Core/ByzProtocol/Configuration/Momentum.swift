@@ -61,7 +61,8 @@ package struct Momentum: Hashable, Sendable, Encodable {
 }
 
 extension FieldDeclaration<TrainingParameters> {
-  /// With `at: none`, the other fields are checked but have no effect, so that one `--set` can switch momentum off.
+  /// With `at: none`, the other fields are checked but have no effect, so that one `--set` can switch off the
+  /// momentum of a mapping.
   static var momentum: Self {
     FieldDeclaration(
       "momentum", scope: .shared,
@@ -105,7 +106,9 @@ extension Momentum {
   fileprivate static func read(_ field: Field) -> Momentum? {
     let usual = Momentum.default
     if let value = field.value, value.entries == nil {
-      return Momentum(coefficient: field.number(in: .belowOne, defaultValue: usual.coefficient), form: usual.form)
+      let bounds = NumberBounds(
+        0...1, isOpenAbove: true, description: "a number from 0 to below 1, or a mapping such as {at: none}")
+      return Momentum(coefficient: field.number(in: bounds, defaultValue: usual.coefficient), form: usual.form)
     }
     let section = Section<String>(field, known: ["coefficient", "form", "at", "beta_2", "tau"])
     let coefficient = section["coefficient"].number(in: .belowOne, defaultValue: usual.coefficient)

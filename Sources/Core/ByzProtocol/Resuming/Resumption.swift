@@ -74,6 +74,8 @@ struct Resumption {
   let newestOnDisk: Int
   /// For how many retries new servers may fetch a checkpoint.
   private let retriesForFetching: Int
+  /// For how many retries the server puts off a rollback; see `delaysRollback(to:)`.
+  private let retriesBeforeRollback: Int
   /// 1 Mbit/s: the slowest link on which they have enough time for the checkpoints of all others.
   private static let slowestBitsPerMillisecond = 1000
   /// The retries since a quorum of servers has voted. Operators may start their servers hours apart.
@@ -99,6 +101,9 @@ struct Resumption {
     let transfers = 32 * configuration.dimension * configuration.quorums.servers.count / Self.slowestBitsPerMillisecond
     retriesForFetching = max(
       Self.requestsForNewest, max(settings.startGraceMilliseconds, transfers) / settings.retryMilliseconds)
+    // The votes, a fetch and the readiness for the newest step take up to eight messages in a row.
+    let retriesOfVote = 8 * configuration.agreementDeltaMilliseconds / settings.retryMilliseconds
+    retriesBeforeRollback = configuration.quorums.workers.awaitsAll ? max(Self.requestsForNewest, retriesOfVote) : 0
   }
 
   subscript(step: Int) -> Checkpoint? { checkpoints.first { $0.step == step } }
@@ -166,6 +171,17 @@ struct Resumption {
   var delaysStart: Bool {
     others.count + 1 < quorum
       || claimed.contains { $0 > 0 && claimCount(of: $0) > (hasWaited ? 3 * byzantine : byzantine) }
+  }
+
+  /// Whether to put off resuming from `step`, because an honest server has a later one, on which all may still agree.
+  ///
+  /// Where servers await all workers, attackers can cause a generation in every step. If they could each time make the
+  /// vote on an old step complete first, the workers would compute that step again, and then also the current one.
+  func delaysRollback(to step: Int) -> Bool { retries < retriesBeforeRollback && newest ?? step > step }
+
+  /// This server's own checkpoint with a momentum that is nearest to `step`. Fetched checkpoints have only a model.
+  func optimizerCheckpoint(near step: Int) -> Checkpoint? {
+    checkpoints.filter { $0.momentum != nil }.nearest(to: step)
   }
 
   /// The newest step from which q_ps servers are ready to continue.

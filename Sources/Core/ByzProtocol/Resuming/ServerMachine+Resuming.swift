@@ -59,13 +59,16 @@ extension ServerMachine {
       isResuming || newest > step, let checkpoint = resumption[newest], let model = checkpoint.model
     else { return [] }
     // A server that has kept running is still ready for step 0, and with f_ps attackers it makes all others ready.
-    guard newest > 0 || !resumption.delaysStart else { return [] }
+    guard newest > 0 || !resumption.delaysStart, !resumption.delaysRollback(to: newest) else { return [] }
     return resume(from: checkpoint, model)
   }
 
   private mutating func resume(from checkpoint: Checkpoint, _ model: Vector) -> [Action] {
-    recursion = MomentumRecursion(
-      configuration.training, at: .server, state: checkpoint.momentum, secondMoment: checkpoint.secondMoment)
+    // A slightly stale optimizer is better than a new one, which a gather could spread to all servers.
+    if let saved = checkpoint.step == 0 ? checkpoint : resumption.optimizerCheckpoint(near: checkpoint.step) {
+      recursion = MomentumRecursion(
+        configuration.training, at: .server, state: saved.momentum, secondMoment: saved.secondMoment)
+    }
     // The rule's other state stays, like that of a server that catches up.
     ruleMemory.saved = checkpoint.aggregate
     aggregated = nil

@@ -212,7 +212,8 @@ class Site:
         optimizer = self._progress.optimizer
         if optimizer and optimizer != self._app.settings.server_optimizer:
             raise UnsupportedError(
-                f"the strategy has an optimizer, which the run's servers must apply: add to the topology {optimizer}"
+                "the strategy has an optimizer, which the run's servers must apply with the same values. Give the "
+                f"topology's section training these fields, or byzsgd try the option --set 'training={optimizer}'"
             )
         if optimizer and layout.statistics:
             warn("unlike Flower, the run does not apply the strategy's optimizer to statistics such as running means")

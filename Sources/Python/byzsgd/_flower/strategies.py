@@ -108,10 +108,10 @@ class ServerOptimizer:
         return cls(learning_rate, momentum.get("coefficient", 0), form, *adaptive)
 
     def __str__(self) -> str:
-        """The fields of a topology that choose it."""
+        """The fields of the section `training` that choose it."""
         adaptive = "" if self.tau is None else f", beta_2: {self.beta_2}, tau: {self.tau}"
         momentum = f"{{coefficient: {self.coefficient}, form: {self.form}, at: server{adaptive}}}"
-        return f"training: {{learning_rate: {self.learning_rate}, momentum: {momentum}}}"
+        return f"{{learning_rate: {self.learning_rate}, momentum: {momentum}}}"
 
 
 def take_optimizer(strategy: Any) -> ServerOptimizer | None:

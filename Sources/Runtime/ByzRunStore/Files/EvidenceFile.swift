@@ -115,6 +115,11 @@ extension RunDirectory {
   }
 }
 
+extension [Conviction] {
+  /// Why a run with `topology` cannot continue after these, a sentence each.
+  package func blockages(in topology: Topology) -> [String] { topology.blockages(by: compactMap { NodeID($0.node) }) }
+}
+
 /// A node that is proven to have equivocated.
 package struct Conviction: Codable, Sendable, Equatable {
   package let node: String

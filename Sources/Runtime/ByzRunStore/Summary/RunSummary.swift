@@ -160,10 +160,12 @@ extension RunDirectory {
     let nodeOutcomes = Dictionary(
       uniqueKeysWithValues: ownNodes(in: topology).map { ($0, nodeOutcome(of: $0, in: topology)) })
     let finalModel = finalModel(given: nodeOutcomes, in: topology, isSimulated: traceDigest != nil)
+    let convicted = convicted ?? convictions(in: topology)
+    let blockages = finalModel == .missing ? convicted.blockages(in: topology) : []
     let result =
       site != nil
       ? RunResult(ofSite: nodeOutcomes, finalModel: finalModel)
-      : RunResult(nodeOutcomes, finalModel: finalModel, violations: violations, in: topology)
+      : RunResult(nodeOutcomes, finalModel: finalModel, violations: violations + blockages, in: topology)
     var summary = SummaryBuilder(
       topology: topology, directory: self, launchedAt: launchedAt, result: result, late: late
     ).build()
@@ -173,7 +175,7 @@ extension RunDirectory {
     summary.traceDigest = traceDigest
     addBestStep(to: &summary, in: topology)
     summary.realSeconds = realSeconds
-    if topology.areVectorsSigned { summary.convicted = convicted ?? convictions(in: topology) }
+    if topology.areVectorsSigned { summary.convicted = convicted }
     try makingRoom(for: topology.quorums.serverIDs[0], in: topology) { try JSON.write(summary, to: self.summary) }
     return summary
   }

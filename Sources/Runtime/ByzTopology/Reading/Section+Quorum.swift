@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzSchema
+import ByzText
 
 struct QuorumValues {
   let section: Section<String>
@@ -17,12 +18,13 @@ struct QuorumValues {
     func given(_ key: String) -> Int? {
       section[key].value.map { _ in section[key].integer(in: PopulationValues.counts, defaultValue: 1) }
     }
-    let awaitsAll = section["workers"].value?.text == "all"
+    let word = section["workers"].value?.text.flatMap { Int($0) == nil ? $0 : nil }
+    if let word, word != "all" { section["workers"].report("must be a number or all, not '\(word.shown())'") }
     let quorums = Quorums(
       servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine),
-      serverQuorum: given("servers"), workerQuorum: awaitsAll ? nil : given("workers"), in: settings.kind
+      serverQuorum: given("servers"), workerQuorum: word == nil ? given("workers") : nil, in: settings.kind
     ).numbered(servers: servers.indices, workers: workers.indices)
-    return awaitsAll ? quorums.awaitingAllWorkers : quorums
+    return word == "all" ? quorums.awaitingAllWorkers : quorums
   }
 
   /// Reports violated inequalities, each at the field that it is about.

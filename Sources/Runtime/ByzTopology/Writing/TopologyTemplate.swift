@@ -185,6 +185,7 @@ extension TopologyTemplate {
     return """
 
         # A step needs only so many nodes, so that any one host may crash. A much slower host then misses steps.
+        # With workers: all, no step leaves out a worker, but the run stops while one is silent.
         servers: \(serverQuorum)
         workers: \(workerQuorum)
       """

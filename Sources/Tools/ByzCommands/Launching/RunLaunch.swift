@@ -68,7 +68,7 @@ struct RunLaunch {
     var assignments = options.assignments
     // The terms of sites follow from their files alone.
     if let previous, site == nil {
-      defaults += previous.topology.continuedFields
+      defaults += previous.topology.continuedFields + previous.topology.continuedMomentum
       if topologyPath == previous.directory.topology { assignments = previous.overrides(with: assignments) }
     }
     // Files beside the topology of a resumed run must not run: it may come from another user.

@@ -72,7 +72,8 @@ package struct RunStatus: Encodable {
     let holdUp = links?.holdUp ?? (open.isEmpty ? diagnosis.holdUp : nil)
     let mayHaveMissedEnd = diagnosis.mayHaveMissedEnd(of: run) && links?.hasLocalCause != true
     let advice = [mayHaveMissedEnd ? Topology.adviceAfterMissedEnd : nil, canResume ? resumption : nil]
-    problems = [holdUp].compactMap(\.self) + open + advice.compactMap(\.self)
+    let blockages = run.summary == nil ? run.convictions.blockages(in: run.topology) : []
+    problems = blockages + [holdUp].compactMap(\.self) + open + advice.compactMap(\.self)
   }
 
   package var text: String {

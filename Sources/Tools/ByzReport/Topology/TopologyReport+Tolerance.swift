@@ -20,14 +20,14 @@ extension TopologyReport {
     let workers = topology.quorums.workers
     if workers.awaitsAll {
       return [
-        "quorum.workers: all: attackers gain nothing by delaying honest workers, since no step leaves one out",
+        "quorum.workers is all, so attackers cannot have an honest worker left out of a step by delaying it",
         "in return, the slowest worker sets the pace, and one that is silent, leaves or is convicted stops the run",
       ]
     }
     let needed = 3 * workers.byzantine + 1
     guard topology.maxLiars(of: .worker) > 0, workers.quorum < needed else { return [] }
     let spare = "workers that may be late or down without reducing the protection: \(max(0, workers.count - needed))"
-    let choice = "quorum.workers: all would keep the protection whoever is late, but any worker could then stop the run"
+    let choice = "if quorum.workers were all, no late worker would reduce it, but any worker could stop the run"
     return topology.isSynchronous ? [spare] : [spare, choice]
   }
 

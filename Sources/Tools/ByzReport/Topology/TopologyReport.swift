@@ -382,7 +382,7 @@ extension TopologyReport {
     return """
       training: \(length)\(topology.isDescribed ? " of \(topology.model.trainedText)" : "")
         aggregation: \(topology.aggregation)
-        \(schedule)
+        \(([schedule] + momentum).joined(separator: "\n  "))
         intervals in steps: \(intervals)
         balance: \(training.balance.rawValue)\(publicExamples ?? "")
         protocol: \(protocolSummary)
@@ -407,6 +407,14 @@ extension TopologyReport {
       topology.agreesOnInputs ? "comparisons of memories \(settings.memoryCheckEvery)" : nil,
     ]
     return parts.compactMap(\.self).joined(separator: ", ")
+  }
+
+  /// Empty while it depends on the program.
+  private var momentum: [String] {
+    guard topology.leftToProgram.isDisjoint(with: [.momentum, .momentumCoefficient]),
+      let momentum = topology.training.momentum
+    else { return [] }
+    return ["momentum: \(momentum.coefficient), \(momentum.form.rawValue), at the \(momentum.location.rawValue)s"]
   }
 
   private var schedule: String {
