@@ -8,7 +8,7 @@ set:
   training: {local_steps: 10, batch: 32, learning_rate: 0.1, evaluate_every: 1000}
 axes:
   data:
-    iid: {data.partition: iid}
+    iid: {data.partition: equal}
     dirichlet-0.3: {data.partition: "dirichlet:alpha=0.3", training.balance: classes}
   training.steps: [10, 30, 60, 100]
   "faults.worker-5-6": [none, lock-out, "lock-out:onset=0", resonant-growth, smoothed-fang]

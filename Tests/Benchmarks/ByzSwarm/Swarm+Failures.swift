@@ -42,7 +42,9 @@ extension Draw {
     let kinds = InjectedFailure.Kind.allCases.filter { $0 != .restart || topology.quorums.hasServerMajority }
     let kind = pick(kinds)
     let length = milliseconds(ofSteps: [0.1, 1, 3, 20], in: topology)
-    let delay = milliseconds(ofSteps: [0.1, 0.5, 3], in: topology)
+    // Waiting servers repeat their messages once in Delta, so far longer delays would take millions of events.
+    let maxDelay = topology.agreesOnInputs ? 30 * Double(topology.settings.deltaMilliseconds) : .infinity
+    let delay = min(milliseconds(ofSteps: [0.1, 0.5, 3], in: topology), maxDelay)
     var parameters: [String: Double] = ["step": Double(integer(0...topology.training.steps))]
     switch kind {
     case .crash: break

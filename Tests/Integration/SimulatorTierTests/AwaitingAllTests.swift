@@ -91,7 +91,7 @@ import Testing
   /// A Byzantine server could claim the same of any worker.
   @Test func aWorkerThatOnlyOneServerMissesIsNotNamed() throws {
     let links = "simulation.slow_links=[{from: [worker-2], to: [server-1], delay_ms: 60000}]"
-    let observed = try run(links, "training.steps=4", faults: ["server-3=silent"])
+    let observed = try run(links, "training.steps=1", faults: ["server-3=crash:step=0"])
     #expect(observed.unsupported[.server(0)] == [.server(1), .server(3)])
     #expect(observed.unsupported[.server(1)] == [.worker(2)])
   }

@@ -143,8 +143,8 @@ extension AgreementInstances {
     return actions + [current.schedule(.support, after: fetching + configuration.waits.support)]
   }
 
-  /// Tells the others which momentums a late server has, and reports who holds the step up. If a step needs all workers,
-  /// a server that has them all could not know that otherwise.
+  /// Tells the others which momentums a late server has, and reports who holds the step up. If a step needs all
+  /// workers, a server that has them all could not know that otherwise.
   ///
   /// It names workers that an honest server misses, or else the servers that have not announced the same as this one.
   mutating func compareMomentums(at time: Duration) -> [Action] {

@@ -15,7 +15,8 @@ package struct Momentum: Hashable, Sendable, Encodable {
     /// (Sutskever et al., "On the importance of initialization and momentum in deep learning", ICML 2013, section 2).
     case nesterov
     /// m is dampened, and the *second moment* is v <- beta_2 v + (1 - beta_2) g^2; m / (sqrt(v) + tau) is used (Reddi
-    /// et al., "Adaptive Federated Optimization", ICLR 2021, algorithm 2), with the bias correction of Flower's FedAdam.
+    /// et al., "Adaptive Federated Optimization", ICLR 2021, algorithm 2), with the bias correction of Flower's
+    /// FedAdam.
     case adam
     /// As `adam`, but v <- v - (1 - beta_2) g^2 sign(v - g^2), and without a bias correction.
     case yogi

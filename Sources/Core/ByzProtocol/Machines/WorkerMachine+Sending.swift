@@ -20,8 +20,8 @@ extension WorkerMachine {
     return send(WorkerResult(step: step, momentum: momentum, loss: loss), at: candidate, isFinite: isSound)
   }
 
-  /// Completes the last step again, which a new generation repeats, without a second gradient. The model of `candidate` is the same as
-  /// before, or like it lies between those of honest servers.
+  /// Completes the last step again in a new generation, without a second gradient. The model of `candidate` is the same
+  /// as before, or like it lies between those of honest servers.
   mutating func repeatStep(with result: WorkerResult, at candidate: Candidate) -> [Action] {
     restoreMomentum(for: result.step + 1)
     return send(result, at: candidate, isFinite: true)

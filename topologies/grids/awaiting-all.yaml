@@ -1,0 +1,14 @@
+# What do attackers gain by delaying two honest workers, if servers continue without these, and if they wait for all?
+# Documentation/measurements/worst-cases.md has the table.
+name: awaiting-all
+topology: ../mnist.yaml
+set:
+  faults: {}
+  training.evaluate_every: 500
+axes:
+  quorum.workers: [5, all]
+  delayed:
+    none: {simulation.slow_ms: {}}
+    two: {simulation.slow_ms: {worker-0: 1000, worker-1: 1000}}
+  "faults.worker-5-6": [lock-out, resonant-inflation, burst-inflation]
+columns: "faults.worker-5-6"
