@@ -13,6 +13,11 @@ extension Swarm {
     topology.schedule.restarts = []
     topology.schedule.outages = []
     topology.schedule.leaves = [:]
+    // Over slow links, a waiting server repeats its messages once in Delta. A step must not take thousands of these.
+    let minDelta = Int(topology.schedule.gradient / 20)
+    if topology.agreesOnInputs {
+      topology.settings.deltaMilliseconds = max(topology.settings.deltaMilliseconds, minDelta)
+    }
     var remaining = draw.integer(1...6)
     while remaining > 0 {
       let previous = topology.faults
@@ -42,9 +47,7 @@ extension Draw {
     let kinds = InjectedFailure.Kind.allCases.filter { $0 != .restart || topology.quorums.hasServerMajority }
     let kind = pick(kinds)
     let length = milliseconds(ofSteps: [0.1, 1, 3, 20], in: topology)
-    // Waiting servers repeat their messages once in Delta, so far longer delays would take millions of events.
-    let maxDelay = topology.agreesOnInputs ? 30 * Double(topology.settings.deltaMilliseconds) : .infinity
-    let delay = min(milliseconds(ofSteps: [0.1, 0.5, 3], in: topology), maxDelay)
+    let delay = milliseconds(ofSteps: [0.1, 0.5, 3], in: topology)
     var parameters: [String: Double] = ["step": Double(integer(0...topology.training.steps))]
     switch kind {
     case .crash: break

@@ -50,9 +50,10 @@ import Testing
     return observed
   }
 
-  @Test func delaysChangeNoBit() throws {
-    let expected = try #require(try run(faults: ["worker-3=reversed"]).finalModel)
-    #expect(try run("simulation.slow_ms={worker-0: 30000}", faults: ["worker-3=reversed"]).finalModel == expected)
+  /// An attacker that uses the honest momentums must wait for the delayed one, too.
+  @Test(arguments: ["worker-3=reversed", "worker-3=little-is-enough"]) func delaysChangeNoBit(fault: String) throws {
+    let expected = try #require(try run(faults: [fault]).finalModel)
+    #expect(try run("simulation.slow_ms={worker-0: 30000}", faults: [fault]).finalModel == expected)
   }
 
   /// The same bits show that neither the rule's memory nor a worker's momentum has changed. A private worker pays for

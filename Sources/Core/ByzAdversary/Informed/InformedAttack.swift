@@ -155,8 +155,10 @@ struct InformedAttack: Fault {
 // MARK: - Sending
 
 extension InformedAttack {
-  /// How long the node can wait for more momentums: 80 % of the servers' grace period, if that began now.
+  /// How long the node can wait for more momentums: 80 % of the servers' grace period, if that began now. Servers
+  /// that await all workers have no limit, so the node only gives up on accomplices that have fallen silent.
   private var safeWait: Duration {
+    if configuration.quorums.workers.awaitsAll { return .seconds(600) }
     let settings = configuration.settings
     return min((clock.now - clock.began) * settings.graceShare, .milliseconds(settings.graceMilliseconds)) * 0.8
   }
