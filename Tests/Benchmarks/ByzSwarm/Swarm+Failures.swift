@@ -14,7 +14,7 @@ extension Swarm {
     topology.schedule.outages = []
     topology.schedule.leaves = [:]
     // Over slow links, a waiting server repeats its messages once in Delta. A step must not take thousands of these.
-    let minDelta = Int(topology.schedule.gradient / 20)
+    let minDelta = Int(topology.schedule.gradient / 5)
     if topology.agreesOnInputs {
       topology.settings.deltaMilliseconds = max(topology.settings.deltaMilliseconds, minDelta)
     }
