@@ -258,7 +258,7 @@ def draw_all() -> None:
     draw_protocol()
     photograph(Path("runs/first.html").read_text(), "report", height=600)
     only_timeline = "<style>section:not(#incidents){display:none}</style>"
-    photograph(Path("runs/chaos.html").read_text() + only_timeline, "timeline", height=720)
+    photograph(Path("runs/chaos.html").read_text() + only_timeline, "timeline", height=660)
 
 
 if __name__ == "__main__":
