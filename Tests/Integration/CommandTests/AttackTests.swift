@@ -40,7 +40,8 @@ import Testing
 
   private func attack(_ options: [String]) throws -> Program.Result {
     let topology = "\(Repository.root)/topologies/quadratic.yaml"
-    return try Running(["attack", topology, "--directory", directory, "--set", "training.steps=20"] + options).wait()
+    let fields = ["--set", "training.steps=20", "--set", "training.momentum.coefficient=0.9"]
+    return try Running(["attack", topology, "--directory", directory] + fields + options).wait()
   }
 
   private func decode<Value: Decodable>(_ type: Value.Type, _ result: Program.Result) throws -> Value {
