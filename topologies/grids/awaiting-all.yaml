@@ -9,6 +9,6 @@ axes:
   quorum.workers: [5, all]
   delayed:
     none: {simulation.slow_ms: {}}
-    two: {simulation.slow_ms: {worker-0: 1000, worker-1: 1000}}
+    two: {simulation.slow_ms: {worker-0: 300, worker-1: 300}}
   "faults.worker-5-6": [lock-out, resonant-inflation, burst-inflation]
 columns: "faults.worker-5-6"

@@ -14,7 +14,7 @@ import Testing
 
   /// The naive version has no bound on the ratio of the moments. So this also shows that honest runs never reach it,
   /// not even with the growing gradients that come closest.
-  @Test(arguments: [Momentum.Form.adam, .yogi], [(0.9, 0.99), (0.9, 0.82), (0, 0.9)])
+  @Test(arguments: [Momentum.Form.adam, .yogi], [(0.9, 0.99), (0.9, 0.82), (0, 0.82)])
   func directionsEqualTheFormulas(form: Momentum.Form, betas: (first: Double, second: Double)) {
     var momentum = Momentum(coefficient: betas.first, form: form, at: .server)
     momentum.beta2 = betas.second

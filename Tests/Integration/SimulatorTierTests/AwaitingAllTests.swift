@@ -50,10 +50,12 @@ import Testing
     return observed
   }
 
-  /// An attacker that uses the honest momentums must wait for the delayed one, too.
-  @Test(arguments: ["worker-3=reversed", "worker-3=little-is-enough"]) func delaysChangeNoBit(fault: String) throws {
+  /// An attacker that uses the honest momentums must wait for the delayed one, too. It sums them in the order of their
+  /// arrival, which can change a last bit.
+  @Test(arguments: ["worker-3=reversed", "worker-3=little-is-enough"]) func delaysChangeNoModel(fault: String) throws {
     let expected = try #require(try run(faults: [fault]).finalModel)
-    #expect(try run("simulation.slow_ms={worker-0: 30000}", faults: [fault]).finalModel == expected)
+    let delayed = try #require(try run("simulation.slow_ms={worker-0: 30000}", faults: [fault]).finalModel)
+    #expect(delayed.distance(to: expected) < 1e-5)
   }
 
   /// The same bits show that neither the rule's memory nor a worker's momentum has changed. A private worker pays for

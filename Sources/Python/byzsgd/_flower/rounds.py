@@ -178,7 +178,8 @@ class DryRun(Rounds):
 
     def _has_applied_as_change(self, arrays: Arrays) -> bool:
         """Whether `arrays` are the previous model plus or minus the average of the replies."""
-        before, average = self._sent, self._progress.average
+        before = self._sent
+        average = self._progress.average
         if not before or not average:
             return False
         change = {name: np.subtract(arrays[name], before[name], dtype=float) for name in arrays}
