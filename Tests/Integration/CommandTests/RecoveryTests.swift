@@ -121,13 +121,14 @@ import Testing
     try start(rebooting)
     let topology = try TopologyFile(path: directory["topology.yaml"]).read()
     for node in nodes where node != "server-3" {
-      let hasResult = eventually(in: files.nodeDirectory(of: node)) {
-        (try? files.summary(of: node))?.outcome == .completed
+      let id = try #require(NodeID(node))
+      // On a busy host, the reboot can come after a node has got its certificate, and before it writes its summary.
+      let hasCertificate = eventually(in: files.nodeDirectory(of: node)) {
+        let signatures = RunDirectory(path: files.path).finalSignatures(of: id, in: topology)
+        let byModel = Dictionary(grouping: signatures) { "\($0.statement.hash) \($0.statement.generation)" }
+        return byModel.values.contains { $0.count >= 3 }
       }
-      try #require(hasResult, "seed \(testSeed + number): \(files.log(of: node))")
-      let signatures = RunDirectory(path: files.path).finalSignatures(of: try #require(NodeID(node)), in: topology)
-      let byModel = Dictionary(grouping: signatures) { "\($0.statement.hash) \($0.statement.generation)" }
-      #expect(byModel.values.contains { $0.count >= 3 }, "\(node)")
+      try #require(hasCertificate, "seed \(testSeed + number): \(files.log(of: node))")
     }
     // The nodes may still be serving.
     let file = directory["topology.yaml"]
