@@ -192,7 +192,8 @@ def test_the_learning_rate_of_the_guide_equals_sgd_with_momentum():
         return weight.item()
 
     write_parabola(".", ".")
-    fields = [f"--set=training.{each}" for each in ("steps=10", "learning_rate=0.1", "cooldown_steps=0")]
+    settings = "steps=10", "learning_rate=0.1", "momentum=0.9", "cooldown_steps=0"
+    fields = [f"--set=training.{each}" for each in settings]
     summary = json.loads(output_of(COMMAND, "try", "parabola.py", "--json", *fields))
     assert summary["loss"] == pytest.approx(elsewhere(alone), rel=1e-4)
 
@@ -215,4 +216,5 @@ def test_epochs_are_converted_to_steps():
     write_parabola(".", ".")
     advice = "set training.steps to epochs x examples of one worker / (batch x local_steps)"
     assert advice in error_of_try("--set=training.epochs=3")
-    assert output_of(COMMAND, "try", "parabola.py", f"--set=training.steps={3 * 320 // 32}").startswith("30 steps")
+    fields = f"--set=training.steps={3 * 320 // 32}", "--set=training.momentum=0.9"
+    assert output_of(COMMAND, "try", "parabola.py", *fields).startswith("30 steps")
