@@ -45,6 +45,8 @@ extension Checker {
       reach(step, with: parameters, by: number)
     case .estimated(let step, _, let contributors, let source, _):
       checkEstimate(at: step, contributors, source, by: number)
+      // A worker that sends its last momentum again has requested no gradient, which would have ended its wait.
+      if nodes[number].waits.contains(where: { $0.step <= step }) { setWaits(of: number, step: step + 1) }
       advance(number, to: step + 1)
     // The worker continues with another model, or with its previous momentum.
     case .rejected, .nonFinite: break
