@@ -26,7 +26,10 @@ from typing import Any, NoReturn
 
 def missing(error: ModuleNotFoundError) -> str:
     """The message for a module that is not installed."""
-    return f"{sys.executable} lacks the module {error.name}: {install(error.name or '')}"
+    advice = install(error.name or "")
+    if "BYZSGD_IN_SANDBOX" in os.environ:
+        advice = f"if it is outside of site-packages, grant its directory with --allow-path PATH; otherwise {advice}"
+    return f"{sys.executable} lacks the module {error.name}: {advice}"
 
 
 def install(module: str) -> str:
@@ -146,7 +149,7 @@ def explain(error: BaseException) -> str:
         return f"{error}{advice_on_access(error)}"
     if isinstance(error, ModuleNotFoundError):
         other = "set BYZSGD_PYTHON to another Python (for other hosts, launch.python)"
-        return f"{missing(error)}, or {other}{advice_on_access(error)}"
+        return f"{missing(error)}, or {other}"
     # Without the frames of this package.
     frames = [
         frame for frame in traceback.extract_tb(error.__traceback__) if not frame.filename.startswith(package + os.sep)

@@ -22,6 +22,8 @@ package struct Sandbox: Sendable {
 
   /// The absolute path of Python.
   private let interpreter: String
+  /// Paths that remain links if they are links on the host. Python may find its libraries beside their targets.
+  private let links: [String]
   /// A pipe to standard error that drops control characters. A program could read a terminal or a file.
   let errorOutput: Int32
   private var mounts: [String: Mount] = [:]
@@ -60,8 +62,9 @@ package struct Sandbox: Sendable {
       throw Failure(
         description: "the variable \(name) has the login for your proxy, which no program gets; do not grant it")
     }
-    let python = try PythonInstallation(withPythonPath: variables.contains("PYTHONPATH"))
+    let python = try PythonInstallation()
     interpreter = python.executable
+    links = Self.systemLinks + python.links
     self.variables = Self.usualVariables + variables
     self.hasNetwork = hasNetwork
     inputs = own.filter { [.readable, .writable].contains($1) }.map(\.key)
@@ -132,7 +135,7 @@ package struct Sandbox: Sendable {
       let outer = all.filter { path.isBeneath($0.key) }.max { $0.key < $1.key }?.value
       switch mount {
       case .readable where outer == .readable, .hidden where outer == .hidden: break
-      case .readable where Self.systemLinks.contains(path) && isLink(path):
+      case .readable where links.contains(path) && isLink(path):
         command += ["--symlink", realPath(path), path]
       case .readable: command += ["--ro-bind", path, path]
       case .writable: command += ["--bind", path, path]
