@@ -282,5 +282,9 @@ struct PythonError: NodeError, CustomStringConvertible {
 
   var nodeStatus: Int32 { isFinal ? ExitStatus.unrecoverable : wasKilled ? ExitStatus.temporary : ExitStatus.failed }
 
-  var description: String { "\(program): \(problem)" }
+  /// Fit for a terminal, although a hostile program may have written `problem`.
+  var description: String {
+    let lines = problem.split(separator: "\n", omittingEmptySubsequences: false)
+    return "\(program): " + lines.map { String($0).sanitized(atMost: .max) }.joined(separator: "\n")
+  }
 }

@@ -68,7 +68,7 @@ package struct Sandbox: Sendable {
     self.variables = Self.usualVariables + variables
     self.hasNetwork = hasNetwork
     inputs = own.filter { [.readable, .writable].contains($1) }.map(\.key)
-    let filter = ["stdbuf", "-oL", "tr", "-d", #"\000-\010\013-\037"#]
+    let filter = [python.executable, "-I", "-S", try PythonProcess.package() + "/_node/printable.py"]
     errorOutput = try ChildProcess.startReader(filter, output: STDERR_FILENO)
     let secrets = secrets.map(realPath)
     let libraries = python.paths.filter { path in !secrets.contains { $0.isWithin(realPath(path)) } }

@@ -1,4 +1,4 @@
-"""A sandbox has the Python installation without the files around it."""
+"""A sandbox has the Python installation without the files around it, and its program cannot control the terminal."""
 
 import json
 import os
@@ -47,15 +47,15 @@ def write(path, text=""):
     path.write_text(text)
 
 
-def describe(home, program, *options, status=0, **variables):
+def run(home, program, *options, command="describe", status=0, **variables):
     """Runs `program` in a sandbox, and returns all that byzsgd prints, which must be UTF-8."""
     write(home / "joint/topology.yaml", TOPOLOGY)
     write(home / "joint/data/table.csv")
     write(home / "joint/program/model.py", f"import byzsgd, numpy, os\n{program}\n{TASKS}")
     own = {"HOME": str(home), "XDG_STATE_HOME": str(home / "state"), "BYZSGD_PYTHON": sys.executable}
-    command = [byzsgd._client.program.executable(), "describe", "topology.yaml", "--sandbox", *options]
+    arguments = [byzsgd._client.program.executable(), command, "topology.yaml", "--sandbox", *options]
     environment = {**os.environ, **own, **variables}
-    result = subprocess.run(command, cwd=home / "joint", env=environment, capture_output=True, timeout=200)
+    result = subprocess.run(arguments, cwd=home / "joint", env=environment, capture_output=True, timeout=200)
     output = (result.stderr + result.stdout).decode()
     assert result.returncode == status, output
     return output
@@ -90,7 +90,7 @@ def test_only_grants_add_to_the_installation(tmp_path):
             "PYTHONPATH": f"{tmp_path}/path",
             "LD_LIBRARY_PATH": f"{tmp_path}/cuda",
         }
-        output = describe(tmp_path, program, "--allow-variable=PYTHONPATH", *grants, **variables)
+        output = run(tmp_path, program, "--allow-variable=PYTHONPATH", *grants, **variables)
         return json.loads(re.findall("found: (.*)", output)[0])
 
     assert found() == [*libraries, "installed", "of_user"]
@@ -98,4 +98,20 @@ def test_only_grants_add_to_the_installation(tmp_path):
 
 
 def test_a_failed_import_names_the_grant(tmp_path):
-    assert re.search("lacks the module edited: .* --allow-path PATH", describe(tmp_path, "import edited", status=1))
+    assert re.search("lacks the module edited: .* --allow-path PATH", run(tmp_path, "import edited", status=1))
+
+
+def test_a_program_prints_only_text(tmp_path):
+    text = "Größe\t病院 می\N{ZERO WIDTH NON-JOINER}خواهم 🙂"
+    controls = "\x1b\r\x7f\x90\x9b\x9d\u202e\u2066\u2028"
+    # The long line is read in pieces, which end within characters.
+    printed = f"<{controls}>{text}".encode() + b"\x9b\xc0\x9b\n" + "病".encode() * 9000 + b"\n"
+    lines = run(tmp_path, f"os.write(2, {printed!r})").split("\n")
+    assert lines[:2] == [f"<>{text}" + "\ufffd" * 3, "病" * 9000]
+
+
+def test_the_error_before_a_restart_has_only_text(tmp_path):
+    program = 'for task in byzsgd.tasks({"w": numpy.ones(2)}):\n    raise MemoryError("<\\x1b\\x9b\\u202e>")'
+    output = run(tmp_path, program, command="simulate", status=1)
+    assert re.search("<\ufffd{3}>.*restarting it", output)
+    assert not re.search("[\x1b\x9b\u202e]", output)
