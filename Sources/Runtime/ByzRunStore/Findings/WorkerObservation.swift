@@ -90,6 +90,10 @@ extension MomentumCounts {
   package func finding(about worker: NodeID, since start: MomentumCounts = MomentumCounts(), in topology: Topology)
     -> Finding?
   {
+    observation(of: worker, since: start).finding(in: topology)
+  }
+
+  func observation(of worker: NodeID, since start: MomentumCounts = MomentumCounts()) -> WorkerObservation {
     func added(_ count: KeyPath<MomentumCounts, Int>) -> Double {
       Double(max(0, self[keyPath: count] - start[keyPath: count]))
     }
@@ -98,7 +102,6 @@ extension MomentumCounts {
       worker: worker, steps: steps - start.steps, arrived: added(\.inTime) / added(\.steps), usualArrived: 1,
       neededSeconds: Double(neededMicroseconds) / 1e6, usualSeconds: Double(medianNeededMicroseconds) / 1e6,
       own: Finding.Influence(used: added(\.used) / max(1, added(\.inTime))),
-      usual: Finding.Influence(used: added(\.medianUsed) / added(\.steps))
-    ).finding(in: topology)
+      usual: Finding.Influence(used: added(\.medianUsed) / added(\.steps)))
   }
 }

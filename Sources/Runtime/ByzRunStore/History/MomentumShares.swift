@@ -56,9 +56,7 @@ extension RunHistory {
   /// Each worker's shares in the whole run; nil without reports.
   package var momentumShares: [MomentumShare?] {
     let reported = momentumShares(in: 1...max(1, topology.training.steps), parts: 1).map(\.[0])
-    return zip(topology.quorums.workerIDs, reported).map { worker, share in
-      share.map { countedShare(of: worker) ?? $0 }
-    }
+    return zip(topology.quorums.workerIDs, reported).map { worker, share in countedShare(of: worker) ?? share }
   }
 
   /// The number of steps in which a robust rule had fewer than 3 f_w + 1 momentums: the median of the honest servers.
