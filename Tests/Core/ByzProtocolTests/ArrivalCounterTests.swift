@@ -104,6 +104,24 @@ import Testing
     }
   }
 
+  /// Two honest servers have sent their newest counts, and two not yet.
+  @Test func aByzantineServerCannotMixOldCountsWithNewOnes() {
+    let honest = [10, 10, 20, 20].map { counts($0, early: $0, used: $0 / 2) }
+    let lowered = MomentumCounts(medianOf: honest + [counts(20, early: 0)])
+    #expect(lowered == counts(20, early: 20, used: 10))
+    let raised = MomentumCounts(medianOf: honest + [counts(10, early: 10, used: 10)])
+    #expect(raised == counts(10, early: 10, used: 5))
+  }
+
+  @Test func aByzantineServerCannotHideAWorkerThatIsEarlyAtOnlySomeServers() {
+    let early = counts(20, early: 20, used: 20)
+    var inGrace = counts(20, early: 0, used: 20)
+    inGrace.grace = 20
+    let median = MomentumCounts(medianOf: [early, early, inGrace, inGrace, counts(20, early: 0)])
+    #expect(median.inTime == 20)
+    #expect(median.used == 20)
+  }
+
   @Test func tooFewCountsAreNotReported() {
     #expect(reports(Array(repeating: counts(20, early: 20), count: 2)).isEmpty)
   }

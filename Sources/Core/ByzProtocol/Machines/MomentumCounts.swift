@@ -75,15 +75,27 @@ extension MomentumCounts {
     guard isPossible(in: steps) else { return nil }
   }
 
-  /// The median of each count over several servers. It is between honest servers' counts if these servers are a
-  /// majority.
+  /// The median of several servers' counts. If most of them are honest, each count is a share of `steps` that lies
+  /// between the shares of honest servers, apart from rounding.
+  ///
+  /// Medians of the counts themselves would not ensure that. If two honest servers have reported 10 of 10 steps, and
+  /// two 20 of 20, a fifth could make that 10 of 20 by reporting 0 of 20.
   init(medianOf servers: some Collection<MomentumCounts>) {
-    for (_, path) in Self.fields { self[keyPath: path] = servers.map { $0[keyPath: path] }.upperMedian ?? 0 }
-    // Medians of different fields can come from different servers, and violate the type's inequalities.
-    early = min(early, steps)
-    grace = min(grace, steps - early)
-    late = min(late, steps - inTime)
-    used = min(used, inTime)
-    medianUsed = min(medianUsed, steps)
+    let medianSteps = servers.map(\.steps).upperMedian ?? 0
+    func scaledMedian(_ count: (MomentumCounts) -> Int) -> Int {
+      let shares = servers.map { Double(count($0)) / Double(max(1, $0.steps)) }
+      let share = min(1, shares.upperMedian ?? 0)
+      return Int((share * Double(medianSteps)).rounded())
+    }
+    steps = medianSteps
+    early = scaledMedian { $0.early }
+    // A momentum can be early at some servers and in the grace period at others. It is then in time at all of them.
+    grace = scaledMedian { $0.inTime } - early
+    // The medians of `late` and `inTime` can come from different servers.
+    late = min(scaledMedian { $0.late }, steps - inTime)
+    used = min(scaledMedian { $0.used }, inTime)
+    medianUsed = scaledMedian { $0.medianUsed }
+    neededMicroseconds = servers.map(\.neededMicroseconds).upperMedian ?? 0
+    medianNeededMicroseconds = servers.map(\.medianNeededMicroseconds).upperMedian ?? 0
   }
 }
