@@ -36,9 +36,8 @@ final class ProxyRelay: Sendable {
     var working: HostAddresses.Address?
     /// The sockets of the newest connection.
     var streams: [Stream] = []
-    /// After a rejected login, the next one waits: many can lock an account.
+    /// While a rejected login may not be repeated, this spares the proxy connections without a request.
     var nextAttempt = ContinuousClock.now
-    var rejectedLogins = 0
     var isEnded = false
   }
 
@@ -46,6 +45,8 @@ final class ProxyRelay: Sendable {
   let address: String
   private let target: HostAndPort
   private let proxy: Proxy
+  /// Nil without a login. SOCKS5 never has one.
+  private let throttle: LoginThrottle?
   private let addresses: HostAddresses
   private let listener: Stream
   private let state = Mutex(State())
@@ -55,9 +56,11 @@ final class ProxyRelay: Sendable {
   static let timeout = 15
   private static let maxHeaderBytes = 1 << 14
 
-  init(to target: HostAndPort, through proxy: Proxy) throws {
+  /// - Parameter logins: the directory for `LoginThrottle`.
+  init(to target: HostAndPort, through proxy: Proxy, logins: String = "\(stateDirectory)/proxy-logins") throws {
     self.target = target
     self.proxy = proxy
+    throttle = proxy.login.map { LoginThrottle(login: $0, at: proxy.url, in: logins) }
     addresses = HostAddresses(of: proxy.address)
     // Starts the lookup.
     _ = addresses.next()
@@ -119,7 +122,6 @@ final class ProxyRelay: Sendable {
         state.streams = [local, remote]
         state.failure = nil
         state.working = address
-        state.rejectedLogins = 0
         return true
       }
       guard isNewest else { return }
@@ -157,10 +159,21 @@ final class ProxyRelay: Sendable {
     if remote.isReadable(withinSeconds: 2) { return }
     let silence = condition(.silent, "gets no answer from \(target.authority)")
     state.withLock { $0.failure = silence }
-    guard remote.isReadable(withinSeconds: Self.timeout - 2) else { throw silence }
+    if remote.isReadable(withinSeconds: Self.timeout - 2) { return }
+    // A proxy tries the port only after it has accepted the login.
+    throttle?.note(isRejected: false)
+    throw silence
+  }
+
+  private func pauseAfterRejectedLogin() -> LinkCondition {
+    state.withLock { $0.nextAttempt = .now + .seconds(15) }
+    return condition(.proxyLogin, "answers 407 or 401 to the Basic login from your environment")
   }
 
   private func requestByHTTP(over remote: Stream) throws(LinkCondition) {
+    let turn = throttle?.takeTurn() ?? .granted
+    if turn == .rejected { throw pauseAfterRejectedLogin() }
+    if turn == .undecided { throw failure ?? condition(.unanswered, "is checking the login") }
     var request = "CONNECT \(target.authority) HTTP/1.1\r\nHost: \(target.authority)\r\n"
     if let login = proxy.login { request += "Proxy-Authorization: Basic \(Data(login.utf8).base64EncodedString())\r\n" }
     try ask(remote, Array("\(request)\r\n".utf8))
@@ -172,16 +185,14 @@ final class ProxyRelay: Sendable {
     guard isComplete, let match = String(decoding: header, as: UTF8.self).prefixMatch(of: #/HTTP/1\.\d (\d{3})/#),
       let status = Int(match.1)
     else { throw condition(.proxyUnusable, "does not answer in HTTP") }
+    // Some proxies answer a wrong password with 401.
+    let isRejected = [401, 407].contains(status)
+    throttle?.note(isRejected: isRejected)
+    if isRejected, throttle != nil { throw pauseAfterRejectedLogin() }
     switch status {
     case 200..<300: return
-    case 407 where proxy.login == nil:
-      throw condition(.proxyLogin, "answers 407; export https_proxy=http://USER:PASSWORD@\(proxy.address.authority)")
     case 407:
-      state.withLock {
-        $0.rejectedLogins += 1
-        $0.nextAttempt = .now + .seconds($0.rejectedLogins == 1 ? 15 : 300)
-      }
-      throw condition(.proxyLogin, "answers 407 to the Basic login from your environment")
+      throw condition(.proxyLogin, "answers 407; export https_proxy=http://USER:PASSWORD@\(proxy.address.authority)")
     default:
       throw condition(status >= 500 ? .proxyFails : .proxyForbids, "answers \(status) for \(target.authority)")
     }
