@@ -47,8 +47,8 @@ extension RunDirectory {
       "\(path) has no model of \(Self.list(nodes)). A worker gets one at the end of the run, and keeps it on its host. "
         + "So export it on that host, or after \(executableName) collect --kubernetes. "
         + "If the run is still going on, restart a stopped worker with \(executableName) node --resume. "
-        + "If it has missed the end, ask the other sites for their servers' directories, and export the result of "
-        + "\(executableName) collect")
+        + "If it has missed the end, ask the other sites for the archives that \(executableName) collect RUN --pack "
+        + "FILE makes, combine them with \(executableName) collect, and export the result")
     throw RunDirectoryFailure(description: problems.joined(separator: "\n"))
   }
 

@@ -120,7 +120,7 @@ struct Figures {
       return (isOne ? "" : "\(run.name): ") + (bounds == nil ? readable(last) : String(format: "%.4f", last))
     }
     let whose =
-      isOne ? "Servers with the same model have the same line" : "A line is the median of a run's honest servers"
+      isOne ? "Each line is one server's result on its own data" : "A line is the median of a run's honest servers"
     let end = lines.xs.max() ?? 0
     let marks = isOne && !byTime ? runs[0].memberRecords.map { Double($0.step) }.filter { $0 <= end } : []
     return figure(
