@@ -9,7 +9,9 @@ package enum Vocabulary: String {
     case .command:
       [
         "verdict":
-          "save the model with '\(executableName) export', and judge it with '\(executableName) evaluate --require'"
+          "save the model with '\(executableName) export', and judge it with '\(executableName) evaluate --require'",
+        "pack": "use '\(executableName) collect RUN --pack FILE'",
+        "schema": "use '\(executableName) check --schema topology'",
       ]
     case .field:
       [

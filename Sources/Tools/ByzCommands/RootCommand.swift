@@ -37,7 +37,7 @@ package struct RootCommand: ParsableCommand {
     groupedSubcommands: [
       CommandGroup(
         name: "Preparation",
-        subcommands: [TryCommand.self, InitCommand.self, DescribeCommand.self, CheckCommand.self, SchemaCommand.self]),
+        subcommands: [TryCommand.self, InitCommand.self, DescribeCommand.self, CheckCommand.self]),
       CommandGroup(
         name: "Training",
         subcommands: [
@@ -51,7 +51,7 @@ package struct RootCommand: ParsableCommand {
       CommandGroup(
         name: "Deployment",
         subcommands: [
-          KeysCommand.self, LedgerCommand.self, NodeCommand.self, ManifestsCommand.self, PackCommand.self,
+          KeysCommand.self, LedgerCommand.self, NodeCommand.self, ManifestsCommand.self,
           CollectCommand.self,
           // Internal commands, which the help does not show.
           HostCommand.self, LinksCommand.self,

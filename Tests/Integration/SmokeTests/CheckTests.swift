@@ -201,11 +201,11 @@ import Testing
   }
 
   /// After a deliberate change: `byzsgd faults --markdown > Documentation/reference/faults.md`, and the same with
-  /// `schema`.
-  @Test(arguments: [("faults", "faults.md"), ("schema", "topology.md")])
-  func pagesAreUpToDate(command: String, page: String) throws {
+  /// `check --schema markdown`.
+  @Test(arguments: [(["faults", "--markdown"], "faults.md"), (["check", "--schema", "markdown"], "topology.md")])
+  func pagesAreUpToDate(command: [String], page: String) throws {
     let document = try String(contentsOfFile: "\(Repository.root)/Documentation/reference/\(page)", encoding: .utf8)
-    let result = try Program.run(command, "--markdown")
+    let result = try Running(command).wait()
     #expect(result.output == document)
   }
 

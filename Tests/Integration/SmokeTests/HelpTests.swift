@@ -23,10 +23,10 @@ import Testing
 
   @Test func commandsAreGroupedByTask() throws {
     let groups = [
-      "PREPARATION SUBCOMMANDS:": ["try", "init", "describe", "check", "schema"],
+      "PREPARATION SUBCOMMANDS:": ["try", "init", "describe", "check"],
       "TRAINING SUBCOMMANDS:": ["launch", "status", "inject", "resume", "follow"],
       "RESULT SUBCOMMANDS:": ["report", "evaluate", "export", "verify"],
-      "DEPLOYMENT SUBCOMMANDS:": ["keys", "ledger", "node", "manifests", "pack", "collect"],
+      "DEPLOYMENT SUBCOMMANDS:": ["keys", "ledger", "node", "manifests", "collect"],
       "STUDY SUBCOMMANDS:": ["simulate", "faults", "attack", "sweep"],
     ]
     #expect(try commands() == groups)
@@ -70,6 +70,11 @@ import Testing
     let mistyped = try version(with: "ssl")
     #expect(mistyped.status == 64)
     #expect(mistyped.errors.contains("BYZSGD_HASH_LIBRARY is 'ssl'"))
+  }
+
+  @Test(arguments: [("pack", "collect RUN --pack FILE"), ("schema", "check --schema topology")])
+  func aRetiredCommandNamesItsOption(command: String, successor: String) throws {
+    #expect(try Program.run(command).errors.contains("byzsgd \(successor)"))
   }
 
   @Test func theRetiredVerdictNamesBothSuccessors() throws {

@@ -223,7 +223,7 @@ def leak(task):
     site.propose(top, "leak(task)")
     assert f"ValueError: {MARKER}" in site.launch()
     assert (site.path / f"run/nodes/worker-0/output/{MARKER}").exists()
-    site("pack run beta.tar")
+    site("collect run --pack beta.tar")
     assert MARKER.encode() not in (site.path / "beta.tar").read_bytes()
     with tarfile.open(site.path / "beta.tar") as archive:
         assert {"nodes/worker-0/summary.json", "nodes/server-0/metrics.jsonl"} <= set(archive.getnames())

@@ -14,7 +14,7 @@ struct CollectionGaps: Codable {
     if nodes.isEmpty { return [] }
     return [
       "the collected run is incomplete: files of \(nodes.joined(separator: ", ")) are missing, or are from before "
-        + "the end of the run; ask their own sites for a new archive of \(executableName) pack"
+        + "the end of the run; ask their own sites for a new archive of \(executableName) collect --pack"
     ]
   }
 }

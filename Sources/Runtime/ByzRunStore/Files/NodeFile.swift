@@ -10,7 +10,7 @@ package struct NodeFile: Sendable {
     case host
     /// The user who started the node: a launcher fetches the file from other hosts.
     case owner
-    /// Other sites: `pack` takes the file. It must have no text of the user's program.
+    /// Other sites: `collect --pack` takes the file. It must have no text of the user's program.
     case partners
   }
 

@@ -26,7 +26,7 @@ extension Topology {
     - `--set training.steps=200` sets any field on the command line, and can be repeated. The value is YAML.
     - Fields whose names end in `_ms` are times in milliseconds.
     - `byzsgd check --all FILE` validates a topology, and prints it with its defaults filled in.
-    - Your editor can complete the fields; `byzsgd schema --help` says how.
+    - Your editor can complete the fields; `byzsgd check --help` says how.
 
     Some fields must be the same at all nodes, as their entries say. Nodes compare a hash of them, the *digest*, and do
     not train together if it differs. The digest does not cover the contents of data files.
@@ -55,7 +55,7 @@ extension Topology {
 
     \(entries(members(of: schema["properties"]?["servers"]?["properties"]?["nodes"]?["items"]), in: ""))
 
-    `byzsgd schema --markdown` generates this page.
+    `byzsgd check --schema markdown` generates this page.
     """
   }
 

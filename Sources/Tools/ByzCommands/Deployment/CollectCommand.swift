@@ -4,25 +4,30 @@ import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
+import Foundation
 
 struct CollectCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "collect", abstract: "Gather the files of nodes into one run directory.",
     discussion: """
       If you have started the nodes with \(executableName) node, each host has only a part of the run. Copy their run \
-      directories here, or unpack what other sites have made with \(executableName) pack, and combine them for report \
-      and export:
+      directories here, or unpack the archives of other sites, and combine them for report and export:
 
         \(executableName) collect topology.yaml alpha=from-alpha beta=from-beta --run-directory run
 
       Name the site that each directory comes from, and pass your own copy of the topology. Only that site's nodes are \
       taken from the directory. Nodes that are missing or did not reach the last step count as lost.
 
+      A run directory is private: it contains your program's output, exceptions and files. Send partners an archive \
+      instead. It has your nodes' protocol records, checkpoints, training losses and test metrics:
+
+        \(executableName) collect runs/joint --pack beta.tar
+
       With --kubernetes, kubectl copies the files from your nodes' PersistentVolumeClaims, during or after the run. \
       For a node that is not running, it starts a temporary pod. The copy includes your nodes' logs and models, so \
       keep it private. If the cluster has only your site's nodes, export and evaluate treat it as that site's run.
 
-      Exit status: as for launch; with --kubernetes, 0 if all nodes were copied.
+      Exit status: as for launch; with --pack or --kubernetes, 0 if all files were copied.
       """)
 
   @OptionGroup var options: TopologyOptions
@@ -35,6 +40,12 @@ struct CollectCommand: Command {
   @Flag(help: "Take any node, with its log, from directories without SITE=. Use this only if they are your own.")
   var trusted = false
 
+  @Option(
+    help: ArgumentHelp(
+      "Write the archive NAME.tar or NAME.tar.gz. Pass a run directory instead of the topology.", valueName: "file"),
+    completion: .file())
+  var pack: String?
+
   @Flag(help: "Copy your nodes' models and files out of Kubernetes.")
   var kubernetes = false
 
@@ -46,6 +57,7 @@ struct CollectCommand: Command {
   @OptionGroup var terminal: TerminalOptions
 
   func perform() throws -> Int32 {
+    if let pack { return try archive(options.topology, to: pack) }
     try require(kubernetes == directories.isEmpty, "pass either the run directories of the hosts, or --kubernetes")
     try require(kubernetes || namespace == nil, "--namespace is only for --kubernetes")
     try require(!kubernetes || !terminal.json, "--json prints a summary, and --kubernetes makes none; omit --json")
@@ -59,6 +71,24 @@ struct CollectCommand: Command {
       try RunCollection(topology, from: sources, into: directory, display: display)
     }
     return try terminal.report(collection.run(), directory)
+  }
+
+  private func archive(_ run: String, to file: String) throws -> Int32 {
+    let collects = !directories.isEmpty || kubernetes || trusted || destination.runDirectory != nil || terminal.json
+    try require(!collects, "--pack takes one run directory and no other option")
+    try require([".tar", ".tar.gz"].contains(where: file.hasSuffix), "\(file): must end in .tar or .tar.gz")
+    let directory = RunDirectory(path: RunDirectory.absolute(run))
+    let files = directory.shareableFiles
+    try require(!files.isEmpty, "\(run) has no files of nodes; name a run directory")
+    let target = RunDirectory.absolute(file)
+    let flags = ["--create", "--auto-compress", "--owner=0", "--group=0", "--file=\(target)"]
+    let tar = try ChildProcess.run(["tar"] + flags + ["--directory=\(directory.path)"] + files)
+    // Status 1 says that a running node has changed a file.
+    guard [.exited(0), .exited(1)].contains(tar.exitReason) else {
+      unlink(target)
+      throw Failure(description: "cannot write \(file): \(tar.errors)")
+    }
+    return try finish(printing: "\(file): \(files.count) files, without logs, validations or the program's files\n")
   }
 
   /// Reads `SITE=DIRECTORY` or `DIRECTORY`.

@@ -110,7 +110,7 @@ package struct ReportPage {
     let first = sweep?.markup ?? overview?.markup(beside: figures.popFirst()) ?? comparison
     let notice: Markup = """
       <p><strong>This report is private.</strong> It can show results on your own data, and errors that quote them. \
-      Partners get <code>\(executableName) pack</code> instead.</p>
+      Partners get the archive of <code>\(executableName) collect --pack</code> instead.</p>
       """
     var fragments = isPrivate ? [Fragment(id: "private", content: notice)] : []
     fragments.append(Fragment(id: "result", content: first))
