@@ -91,6 +91,17 @@ import Testing
     #expect(Set(observed.stalls.map(\.description)) == ["stalled: workers left: worker-2 at step 5"])
   }
 
+  /// After a start of 1,000 s, a grace period could last for more than 6,000 s.
+  @Test func aRunWithACrashedWorkerWaitsForNoLongGrace() throws {
+    let topology = try Topology(
+      yaml: Self.text, file: "run.yaml", overriding: ["quorum.start_grace_ms=1000000"],
+      faults: ["worker-3=crash:step=2"])
+    let result = Swarm.run(topology)
+    #expect(result.violations == [])
+    #expect(result.excusedStall == .awaitedWorker)
+    #expect(result.end.seconds < 4_000)
+  }
+
   /// A Byzantine server could claim the same of any worker.
   @Test func aWorkerThatOnlyOneServerMissesIsNotNamed() throws {
     let links = "simulation.slow_links=[{from: [worker-2], to: [server-1], delay_ms: 60000}]"

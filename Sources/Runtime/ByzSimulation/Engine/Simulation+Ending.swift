@@ -30,6 +30,26 @@ extension Simulation {
     return endsAtViolation || !nodesWithoutResult.contains { nodes[$0].hasDeadline && nodes[$0].condition == .running }
   }
 
+  /// Whether the servers await a momentum that they can never get, so that no grace period or generation can help.
+  ///
+  /// All honest servers are at one step, none has that momentum, and its worker has ended or is convicted by them all.
+  /// The usual quiet time still passes first, in which a defect could make the step without that worker.
+  var awaitsLostWorker: Bool {
+    guard configuration.quorums.workers.awaitsAll, now > max(lastProgress, planEnd) + usualQuietTime else {
+      return false
+    }
+    let servers = (0..<roster.servers).filter { isHonest[$0] }.map { nodes[$0] }
+    guard servers.count >= configuration.quorums.servers.quorum, let step = servers.first?.step,
+      step < configuration.training.steps, servers.allSatisfy({ $0.step == step })
+    else { return false }
+    let isOneLost = configuration.quorums.workerIDs.contains { worker in
+      let isConvicted = servers.allSatisfy { server in server.disk.proofs.contains { $0.author == worker } }
+      guard isConvicted || nodes[roster.number(worker)].condition == .ended else { return false }
+      return !servers.contains { $0.machine.holds(.momentum, of: step, by: worker) }
+    }
+    return isOneLost && excuseForStall == .awaitedWorker
+  }
+
   /// Why the protocol does not promise the `nodesWithoutResult` one; nil if it does.
   var excuseForStall: StallExcuse? {
     let late = nodesWithoutResult

@@ -146,6 +146,8 @@ package final class Simulation {
   var areFaultyNodesSilent = false
   var catchUps = 0
   let quietTime: VirtualTime
+  /// `quietTime` without the long grace periods that follow a slow start or a planned failure.
+  let usualQuietTime: VirtualTime
   /// When the last failure that is known so far is over, and the grace period of step 0 after it.
   var planEnd: VirtualTime
   var fingerprints: Fingerprints
@@ -213,6 +215,7 @@ package final class Simulation {
     self.planEnd = planEnd
     let injectedTime = VirtualTime(milliseconds: Double(failures.compactMap(\.milliseconds).reduce(0, +)))
     quietTime = Self.quietTime(network, configuration, after: planEnd + injectedTime)
+    usualQuietTime = Self.quietTime(network, configuration, after: .start)
     recovery = RecoveryChecker(
       configuration, isHonest: isHonest, settlingTime: Self.settlingTime(network, configuration), quietTime: quietTime,
       planEnd: planEnd)
@@ -290,7 +293,7 @@ package final class Simulation {
     schedulePlans()
     while unfinishedNodes > 0, let (time, event) = queue.next() {
       now = time
-      if isStalled { break }
+      if isStalled || awaitsLostWorker { break }
       events += 1
       try handle(event)
       if isCutShort { break }
