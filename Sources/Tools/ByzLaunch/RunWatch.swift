@@ -118,8 +118,11 @@ struct RunWatch {
     }
     noteEnd(at: step, now: now)
     messages += giveUpLateNodes(transferring: transferring, unreachable: unreachable, at: now)
-    stage =
-      isCompleted ? stageAfterCompletion(transferring: transferring, at: now) : isOver(at: now) ? .over : .training
+    if isCompleted {
+      stage = stageAfterCompletion(transferring: transferring, at: now)
+    } else {
+      stage = isOver(at: step, now: now) ? .over : .training
+    }
     return messages
   }
 
@@ -234,13 +237,15 @@ struct RunWatch {
   /// Servers keep serving unless more workers have left than may be Byzantine, so the launcher ends such a run. If they
   /// have stopped, the programs of workers that left may still save their models. Nor need a launcher that has all
   /// nodes wait until they give up on a certificate, or wait for a convicted worker.
-  private mutating func isOver(at now: MonotonicTime) -> Bool {
+  private mutating func isOver(at step: Int, now: MonotonicTime) -> Bool {
     // A node that serves may still get the certificate.
     let outcomes = nodes.mapValues { $0.state.isServing ? NodeOutcome(.running) : $0.state.outcome }
     let result = isOfSite ? RunResult(ofSite: outcomes) : RunResult(outcomes, in: topology)
     let signers = honestNodes { [.running, .completed].contains($0.outcome.state) }.count { $0.role == .server }
     let lacksSigners = !isOfSite && finalModel == .uncertified && signers < topology.quorums.certificateSize
-    let mayBeBlocked = !isOfSite && finalModel == .missing && topology.quorums.workers.awaitsAll
+    // After the last step, servers need no more momentums, however long they take to save their model.
+    let needsWorkers = finalModel == .missing && step < topology.training.steps
+    let mayBeBlocked = !isOfSite && needsWorkers && topology.quorums.workers.awaitsAll
     let isBlocked = mayBeBlocked && !directory.convictions(in: topology).blockages(in: topology).isEmpty
     desertion = result.outcome == .stopped || lacksSigners || isBlocked ? desertion ?? now : nil
     let servers = topology.quorums.serverIDs.filter { outcomes[$0]?.state == .running }

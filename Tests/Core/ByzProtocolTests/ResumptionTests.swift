@@ -79,6 +79,36 @@ import Testing
     #expect(checkpoint(from: [[1, 2], [1, 2], [1, 2]], besides: 25, isSigned: isSigned) == nil)
   }
 
+  /// Peers send only their models, so the optimizer's state comes from the server's nearest own checkpoint.
+  @Test(arguments: [Momentum.Form.nesterov, .adam, .yogi])
+  func aFetchedCheckpointKeepsTheOptimizer(form: Momentum.Form) throws {
+    var training = self.configuration.training
+    training.momentum = Momentum(coefficient: 0.9, form: form, at: .server)
+    let configuration = ProtocolConfiguration(
+      quorums: self.configuration.quorums, training: training, settings: ProtocolSettings(kind: .agreed),
+      rule: Average(), dimension: 1)
+    let own = [
+      Checkpoint(step: 5, model: Vector([0]), momentum: Vector([1]), secondMoment: Vector([2])),
+      Checkpoint(step: 10, model: Vector([0]), momentum: Vector([3]), secondMoment: Vector([4])),
+    ]
+    var machine = ServerMachine(0, configuration, model: Vector([0]), resuming: own)
+    _ = machine.handle(.start, at: .zero)
+    for index in 1...4 {
+      _ = machine.handle(.received(.resumption(ResumeVote(saved: [20], ready: [20])), from: .server(index)), at: .zero)
+    }
+    _ = machine.handle(.timer(.resume), at: .zero)
+    for index in 1...4 {
+      _ = machine.handle(.received(.vector(.checkpoint, step: 20, Vector([7])), from: .server(index)), at: .zero)
+    }
+
+    let resumed = try #require(machine.checkpoints.last)
+    let secondMoment: Vector? = form.isAdaptive ? Vector([4]) : nil
+    #expect(resumed.step == 20)
+    #expect(resumed.model == Vector([7]))
+    #expect(resumed.momentum == Vector([3]))
+    #expect(resumed.secondMoment == secondMoment)
+  }
+
   /// At 1 Mbit/s, five checkpoints of a million parameters take 160 s, or 640 retries. `start_grace_ms` lasts 40.
   @Test(arguments: [(1, 40), (1_000_000, 640)]) func largeModelsDelayAStartFromStepZero(dimension: Int, retries: Int) {
     let configuration = ProtocolConfiguration(

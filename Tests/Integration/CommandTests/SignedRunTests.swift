@@ -64,6 +64,25 @@ import Testing
     #expect(refusal.output.contains("\"outcome\" : \"not-certified\""), "\(refusal)")
   }
 
+  /// Three servers get the same momentum, so the first step completes, and the servers then compare its signatures.
+  @Test func aConvictionEndsARunThatAwaitsAllWorkers() throws {
+    let topology = try directory.write(
+      """
+      model: {analytic: quadratic, dimension: 2}
+      training: {steps: 100000, gather_every: 2}
+      servers: {count: 4, byzantine: 1}
+      workers: {count: 4, byzantine: 1}
+      quorum: {workers: all, linger_ms: 100}
+      faults: {worker-3: "equivocation:share=0.25"}
+      """, to: "topology.yaml")
+    let arguments = ["120", Program.path, "launch", topology, "--run-directory", files.path]
+    let result = try Running(arguments, program: "/usr/bin/timeout").wait()
+    let cause = "quorum.workers is all, and worker-3 is convicted"
+    #expect(result.status == 1, "\(result)")
+    #expect(try files.summary().reasons.first?.contains(cause) == true)
+    #expect(try Program.run("status", files.path).output.contains(cause))
+  }
+
   /// A resumed run gets a new id. Earlier proofs stay valid.
   @Test(arguments: [Precision.float32, .int4]) func anInterruptedRunIsResumed(precision: Precision) throws {
     let run = try launch(

@@ -72,7 +72,7 @@ package struct RunStatus: Encodable {
     let holdUp = links?.holdUp ?? (open.isEmpty ? diagnosis.holdUp : nil)
     let mayHaveMissedEnd = diagnosis.mayHaveMissedEnd(of: run) && links?.hasLocalCause != true
     let advice = [mayHaveMissedEnd ? Topology.adviceAfterMissedEnd : nil, canResume ? resumption : nil]
-    let blockages = run.summary == nil ? run.convictions.blockages(in: run.topology) : []
+    let blockages = step < steps ? run.convictions.blockages(in: run.topology) : []
     problems = blockages + [holdUp].compactMap(\.self) + open + advice.compactMap(\.self)
   }
 
