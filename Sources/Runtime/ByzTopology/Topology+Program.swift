@@ -34,7 +34,7 @@ extension Topology {
     return options
   }
 
-  /// Whether the Flower client of `worker` gets `partition-id` and `num-partitions` although nobody has stated them.
+  /// Whether the Flower client of `worker` gets `partition-id` and `num-partitions` although the topology omits them.
   ///
   /// Apps recognise Flower's simulation by these keys, and may then train on demonstration data. So a worker does not
   /// get them if it may have data of its own: in its `data`, in `data.path` on its host, or named in a `node_config`.

@@ -17,7 +17,7 @@ package struct Group: Hashable, Sendable {
   package let byzantine: Int
   /// q: from how many distinct nodes a vector of one step is needed.
   package private(set) var quorum: Int
-  /// Whether the topology says `all`: the quorum is n, and stays so whoever leaves or is silent.
+  /// Whether the topology says `all`: the quorum is n, and stays so even if nodes leave or are silent.
   package private(set) var awaitsAll = false
   /// In ascending order; nil if the indices are 0 to n - 1.
   private var indicesWithGaps: [Int]?

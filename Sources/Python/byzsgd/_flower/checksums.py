@@ -1,7 +1,7 @@
 """Checksums of the configurations that an app's server has sent, by which a run's summary compares the workers.
 
 Every worker runs a copy of that server, which gets only its own site's replies. If it derives a value from them, such
-as a learning rate, the copies disagree. A checksum does not hide such a value from somebody who can guess it. So it is
+as a learning rate, the copies disagree. A checksum does not hide such a value from a reader who can guess it. So it is
 stored with the worker's validation, and never sent to another node.
 """
 
