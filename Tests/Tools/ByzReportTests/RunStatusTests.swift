@@ -1,6 +1,8 @@
+import ByzMetrics
 import ByzProtocol
 import ByzTopology
 import ByzTransport
+import Foundation
 import Testing
 
 @testable import ByzReport
@@ -57,5 +59,19 @@ import Testing
     #expect(found.state == "stalled")
     #expect(found.problems.first == "links are missing; whose turn: delta")
     #expect(unreachable == missing)
+  }
+
+  @Test func aNodeThatWasStartedByHandShowsItsStepAndHowToContinue() throws {
+    try FileManager.default.removeItem(atPath: directory.topology)
+    let servers = fixture.topology.quorums.serverIDs
+    let steps = (1...30).map {
+      MetricsEvent.estimated(step: $0, loss: 1, servers: servers, source: .median, distances: [])
+    }
+    try fixture.write(steps, of: .worker(0))
+    record(StatusEvent(.ended, at: 30, outcome: .interrupted), of: .worker(0))
+
+    let found = status()
+    #expect(found.step == 30)
+    #expect(found.problems.last?.hasSuffix(" node, with --resume") == true)
   }
 }

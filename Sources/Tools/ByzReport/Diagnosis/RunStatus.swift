@@ -1,7 +1,9 @@
+import ByzNumerics
 import ByzProtocol
 import ByzRunStore
 import ByzText
 import ByzTopology
+import Foundation
 
 /// What `byzsgd status` prints. Documentation/reference/output.md describes the JSON.
 package struct RunStatus: Encodable {
@@ -42,7 +44,10 @@ package struct RunStatus: Encodable {
   init(of run: RunHistory, _ diagnosis: Diagnosis) {
     name = run.name
     site = run.site
-    step = run.summary?.steps ?? run.step
+    // Only a launcher writes the topology. Without one, the directory may have the records of just a few nodes.
+    let hasLauncher = FileManager.default.fileExists(atPath: run.directory.topology)
+    let recordedStep = hasLauncher ? nil : diagnosis.leaders.map { run.step(of: $0) }.upperMedian
+    step = run.summary?.steps ?? recordedStep ?? run.step
     steps = run.topology.training.steps
     links = LinkTable(of: run, diagnosis)
     // The peers for which a node waits may only be waiting for a missing link themselves.
@@ -66,7 +71,9 @@ package struct RunStatus: Encodable {
     let open = IncidentGroup.groups(of: diagnosis.openIncidents).map { $0.sentence(isLive: run.summary == nil) }
     let code = run.topology.code().isEmpty ? "" : " --code PROGRAM"
     let resumption =
-      "to continue: \(executableName) resume \(RunDirectory.shown(run.directory.path).shellQuoted)\(code)"
+      hasLauncher
+      ? "to continue: \(executableName) resume \(RunDirectory.shown(run.directory.path).shellQuoted)\(code)"
+      : "to continue: repeat each node's command \(executableName) node, with --resume"
     let canResume =
       !states.isEmpty && states.allSatisfy(\.hasEnded) && step < steps && run.summary?.outcome != .diverged
     let holdUp = links?.holdUp ?? (open.isEmpty ? diagnosis.holdUp : nil)
