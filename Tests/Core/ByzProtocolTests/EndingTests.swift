@@ -139,6 +139,12 @@ import Testing
     }
   }
 
+  @Test func aFinalModelOfAnEarlierStepIsRejected() {
+    var server = restarted(.server(0), signing())
+    let early = Event.received(.vector(.finalModel, step: 2, Vector([7])), from: .server(4))
+    #expect(server.handle(early) == ["reject server-4: outOfRange"])
+  }
+
   @Test func aLateNodeAsksOfferingPeersOfAnyGenerationInTurn() {
     var server = restarted(.server(0), signing())
     server.handle(offer(of: 7, from: .server(4), in: 5), offer(of: 7, from: .worker(2), in: 5))

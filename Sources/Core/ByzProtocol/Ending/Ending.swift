@@ -307,7 +307,8 @@ extension Ending {
     case .statements(_, let statements):
       guard signatures != nil else { return [.reject(from: sender, .unexpected)] }
       return signatures?.take(statements, from: sender).map { [.reject(from: sender, $0)] } ?? []
-    case .vector(_, _, let model):
+    case .vector(_, let step, let model):
+      guard step == lastStep else { return [.reject(from: sender, .outOfRange)] }
       guard certificate == nil else { return [] }
       guard expected.remove(sender) != nil else { return [.reject(from: sender, .duplicate)] }
       guard model.isFinite else { return [.reject(from: sender, .nonFinite)] }
