@@ -25,7 +25,7 @@ package struct KeyDirectory: Sendable {
   /// The second line in the file of a site's key. It stays with the key if that is copied to a service or a cluster.
   private static let siteMark = "only for the terms in terms.txt"
 
-  /// Whether the secret key of the node `name` may only be used for terms that its site has compared.
+  /// Whether the secret key of the node `name` may only be used for terms that its site has accepted.
   package func isMarkedForSite(_ name: String) -> Bool { (try? lines(of: name))?.last == Self.siteMark }
 
   package func markForSite(_ name: String) throws(KeyFailure) {

@@ -31,10 +31,12 @@ package struct ProgramFiles {
   /// What a user is told if a file travels without its directory.
   package static let noteOnSingleFiles = "code beside a topology is sent alone; to send more, give it its own directory"
 
-  private static let maxEntries = 2000
+  package static let maxEntries = 2000
   private static let maxTopologyBytes = 16 << 20
-  /// Directories that tools make differently on each host. A copy lacks them, so nothing in them can run.
-  private static let omitted = ["__pycache__", ".git"]
+  /// The file that marks the directory of a partner's program. It stays with the program if a user copies that.
+  private static let proposedMark = ".proposed"
+  /// Entries that tools make differently on each host. A copy lacks them, so nothing in them can run.
+  package static let omitted = ["__pycache__", ".git", proposedMark]
 
   /// Reads a whole directory.
   package init(directory: String, in topology: Topology) throws {
@@ -87,19 +89,33 @@ package struct ProgramFiles {
     }
   }
 
+  /// Makes every command confine the program in `directory`, which is created if necessary.
+  package static func markAsProposed(_ directory: String) throws {
+    if let reason = makeDirectories(directory) { throw WriteFailure(path: directory, reason: reason) }
+    let text = "This program came with a proposal. While this file is here, byzsgd runs it in a sandbox.\n"
+    if !isProposed(directory) { try replaceFile(at: "\(directory)/\(proposedMark)", with: Data(text.utf8)) }
+  }
+
+  package static func isProposed(_ directory: String) -> Bool { access("\(directory)/\(proposedMark)", F_OK) == 0 }
+
   // MARK: - What is refused
 
   /// - Throws: if a file of the user's own program must not go to other hosts or to pods.
   package func checkSending(in topology: Topology) throws(Failure) {
-    if let hidden = files.first(where: { "/\($0.name)".contains("/.") }) {
-      throw refusal(of: hidden.name, "it is hidden, and may hold secrets; move it out of this directory, or rename it")
-    }
     // A site with a privacy limit sends only code, since a partner may have written the topology.
     if let other = files.first(where: { !$0.name.hasSuffix(".py") }), Ledger.isCurrentLimited {
       throw refusal(
         of: other.name,
         "this site's ledger has a limit, so hosts get only Python files. Move it to the hosts that may have it, and "
           + "name its directory in data.path")
+    }
+    try checkForSecrets(in: topology)
+  }
+
+  /// - Throws: if a file may be one that the user did not mean to send.
+  package func checkForSecrets(in topology: Topology) throws(Failure) {
+    if let hidden = files.first(where: { "/\($0.name)".contains("/.") }) {
+      throw refusal(of: hidden.name, "it is hidden, and may hold secrets; move it out of this directory, or rename it")
     }
     // By default, the data directory is that of the topology or the app. Any file there may be private.
     let isAmongData = topology.dataPaths.contains { realPath(directory).isWithin(realPath($0)) }

@@ -13,7 +13,7 @@ extension Topology {
     let own = quorums.nodeIDs.filter { site == nil || nodes[$0]?.resolvedSite == site || hostName(of: $0) == site }
     guard own.isEmpty else { return own }
     let known = hostNames(of: quorums.nodeIDs).map { $0.shown() }.joined(separator: ", ")
-    throw Failure(description: "--site \(site?.shown() ?? ""): no node has this site or host; there are: \(known)")
+    throw Failure(description: "no node has the site or host '\(site?.shown() ?? "")'; there are: \(known)")
   }
 
   /// The values of `--site` for the hosts of `some` nodes: `SITE`, or `SITE/HOST` if that site names several hosts.
@@ -69,8 +69,8 @@ extension Topology {
     model.python.map { model in Set(own.filter(hasData).map { nodes[$0]?.dataPath ?? model.dataPath }).sorted() } ?? []
   }
 
-  /// The fields of `own` nodes that no compared value covers. A proposer can set them in one site's copy alone.
-  package func ownChoices(of own: [NodeID]) -> String {
+  /// The fields of `own` nodes that the terms do not cover, and the addresses that differ from those of `proposed`.
+  package func ownChoices(of own: [NodeID], since proposed: Topology? = nil) -> String {
     let lines = own.map { id in
       let node = nodes[id] ?? NodePlacement()
       var fields = ["data \((node.hasNoData ? nil : node.dataPath ?? commonDataPath) ?? NodePlacement.noData)"]
@@ -80,8 +80,9 @@ extension Topology {
       if let limit = stepLimitMilliseconds(of: id) { fields.append("step_limit_ms \(limit)") }
       return "  \(id): \(fields.joined(separator: ", "))".sanitized(atMost: .max)
     }
-    return "the terms do not cover these fields of your nodes, so check that they are what you want:\n"
-      + lines.joined(separator: "\n")
+    let tunnels = quorums.serverIDs.filter { nodes[$0]?.address != (proposed ?? self).nodes[$0]?.address }
+    let addresses = tunnels.map { "  \($0) is reached at \(nodes[$0]?.address ?? "")" }
+    return (["the choices of this host:"] + lines + addresses).joined(separator: "\n")
   }
 
   /// What sites call this run and its directory.

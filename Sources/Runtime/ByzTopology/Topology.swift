@@ -260,7 +260,7 @@ extension Topology {
   package var signatureProblem: String? {
     guard areVectorsSigned, security == .none else { return nil }
     return
-      "nodes of the agreed protocol need keys to sign: make them with \(executableName) keys (add --site if others "
+      "nodes of the agreed protocol need keys to sign: make them with \(executableName) keys (or propose, if others "
       + "take part), and do not set security: none. To train without signatures, set protocol: paper"
   }
 

@@ -15,7 +15,7 @@ package enum LinkState: String, CaseIterable, Codable, Sendable {
   package var text: String {
     switch self {
     case .connected: "is connected"
-    case .testing: "only tests its links"
+    case .testing: "still waits for the start"
     case .absent: "has not connected"
     case .lost: "is no longer connected"
     case .mute: "has stopped sending heartbeats"
@@ -64,6 +64,8 @@ package struct LinkView: Codable, Equatable, Sendable {
   package var own: [NodeID: LinkCondition] = [:]
   /// What each connected peer says about its links. It may lie.
   package var claims: [NodeID: [NodeID: LinkState]] = [:]
+  /// The connected peers that say that their node runs, and does not only test its links.
+  package var started: Set<NodeID> = []
 
   package init() {}
 }

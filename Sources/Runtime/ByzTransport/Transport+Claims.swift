@@ -2,9 +2,9 @@ import ByzProtocol
 
 /// The nodes of sites tell each other the states of their links, since no site can see that its own port is closed.
 ///
-/// A node sends these *claims* over each link that it has dialed, and the server answers with its own. They are only
-/// shown to people: they reach no machine, and never make a connection the route to its peer. So a test of the links,
-/// which sends nothing else, cannot take the place of a running node.
+/// A node sends these *claims* over each link that it has dialed, and the server answers with its own. They are shown
+/// to people, and tell a launcher when to start its nodes. They reach no machine, and never make a connection the route
+/// to its peer. So a test of the links, which sends nothing else, cannot take the place of a running node.
 struct ClaimExchange {
   var received: [NodeID: (states: [NodeID: LinkState], isTest: Bool, time: ContinuousClock.Instant)] = [:]
   var view = LinkView()
@@ -42,7 +42,9 @@ extension Transport {
       // The tests of sites end at different times, so each keeps what it has seen of a peer.
       if isTest, let seen = exchange.view.own[peer], seen.state.evidence > condition.state.evidence { condition = seen }
       view.own[peer] = condition
-      if condition.state.isUp { view.claims[peer] = exchange.received[peer]?.states }
+      guard condition.state.isUp, let claims = exchange.received[peer] else { continue }
+      view.claims[peer] = claims.states
+      if !claims.isTest { view.started.insert(peer) }
     }
     let hasChanged = view != exchange.view
     exchange.view = view

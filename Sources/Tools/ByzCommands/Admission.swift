@@ -11,13 +11,13 @@ import Foundation
 
 /// Decides for every command whether and how a program runs, before any of its code does.
 ///
-/// A program is *proposed* if the command has `--site` or `--sandbox`, finds keys of `byzsgd keys --site`, or has a
-/// topology with other hosts or sites of which this account has no `Authorship`. It then runs from a sealed copy, in a
-/// sandbox. Any other program is the user's own, and runs as it is.
+/// A program is *proposed* if `byzsgd accept` has unpacked it, or if the command has `--sandbox` or finds a site's keys.
+/// So is one that came in loose files, with a topology that names other hosts or sites and of which this account has no
+/// `Authorship`. It then runs from a sealed copy, in a sandbox. Any other program is the user's own, and runs as it is.
 ///
 /// | command | calls | which checks |
 /// | --- | --- | --- |
-/// | `launch --site`, `resume`, `node`; at a site `export`, `evaluate` | `admit` | keys, terms, paths, sandbox |
+/// | `accept --launch`, `node`; at a site `export`, `evaluate` | `admit` | keys, terms, paths, sandbox |
 /// | `manifests` | `termsForPods` | keys, terms |
 /// | all that also work before sites have agreed, such as `try` | `confine` | paths, sandbox |
 package struct Admission {
@@ -29,6 +29,8 @@ package struct Admission {
   private let run: RunDirectory?
   /// Absolute paths that the user has named for the program, as with `--data`. They need no grant.
   package var namedPaths: [String] = []
+  /// Those of a host that has not recorded them yet. Default: those that are recorded with its keys.
+  package var choices: HostChoices?
   /// Whether another command has started this one. It has judged the topology, and passes any sandbox on.
   package var hasLauncher = false
   /// Whether the program writes files for others. It then reads no path that this command has not granted.
@@ -64,7 +66,7 @@ package struct Admission {
   ///
   /// - Parameters:
   ///   - continued: the directory of a run that may go on with the terms that it had.
-  ///   - advice: what else to do after a new comparison of the terms, as a sentence without its full stop.
+  ///   - advice: what else to do after accepting a proposal, as a sentence without its full stop.
   ///   - data: the directories that the program reads; by default, those of `nodes`.
   @discardableResult package func admit(
     _ topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String?, advice: String?,
@@ -82,27 +84,19 @@ package struct Admission {
     try require(site != nil || !keys.isOfSite, "\(keys.path) has the keys of one site; name it with --site")
     let advice = "Then create the Secret again, since it has the terms"
     let terms = try site == nil ? nil : terms(of: topology, for: nodes, by: consent, advice: advice)
-    if terms != nil { try checkOwnKeys(in: topology) }
+    for node in terms == nil ? [] : nodes {
+      _ = try checkingUsage { try keys.secretKey(of: node, matching: topology.nodes[node]?.publicKey, in: path) }
+    }
     try require(
-      topology.code().isEmpty || !(choice.sandbox ?? (site != nil || isReceived(topology))),
+      topology.code().isEmpty || !(choice.sandbox ?? (site != nil || isReceived(topology, at: path))),
       "pods cannot make a sandbox, so the program can read its node's key and use the network; only for a program "
         + "that you trust, accept that with --no-sandbox")
     try require(choice.grants == Grants(), "pods have no sandbox; leave out the options that begin with --allow")
     return terms
   }
 
-  /// - Throws: unless this account has made the secret keys of the site's nodes, and `topology` has all public keys.
-  package func checkOwnKeys(in topology: Topology) throws {
-    try checkingUsage { try SiteKeys(site: site, topology: path, directory: keys()).checkSecrets(in: topology) }
-    if let node = topology.quorums.nodeIDs.first(where: { topology.nodes[$0]?.publicKey == nil }) {
-      throw UsageFailure(
-        description: "\(path): \(node) has no public key; add the file of its site with \(executableName) keys --import"
-      )
-    }
-  }
-
   /// The checked terms; nil if the keys are those of one person. The parameters are those of `admit`.
-  package func terms(
+  private func terms(
     of topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String? = nil,
     advice: String? = nil
   ) throws -> Terms? {
@@ -115,19 +109,21 @@ package struct Admission {
       return nil
     }
     return try checkingUsage {
-      let terms = try Terms(of: consent.permit(topology, from: path), at: path, completedBy: Terms(savedIn: keys.path))
-      let site = site ?? topology.hostNames(of: nodes).first ?? ""
-      try terms.admit(to: site, by: keys, continuing: continued, advice: advice)
+      let terms = try Terms(of: consent.permit(topology, from: path), at: path)
+      try terms.admit(by: keys, continuing: continued, advice: advice)
       return terms
     }
   }
 
   // MARK: - The sandbox
 
-  /// Adds the grants of the command line to those beside the site's own keys, and prints all of them.
+  /// The grants of the command line, and those beside the site's own keys.
+  package func allGrants() throws -> Grants { try grants(beside: keys()) }
+
+  /// Stores and prints `allGrants`.
   package func storeGrants() throws {
     let keys = try keys()
-    let grants = try grants(beside: keys)
+    let grants = try allGrants()
     if grants == Grants() { return }
     try checkingUsage { try SiteDirectories(keys: [keys.path]).check(grants.paths.sorted()) }
     try grants.store(in: keys)
@@ -141,8 +137,21 @@ package struct Admission {
     return grants
   }
 
-  /// Whether a partner may have written `topology`.
-  private func isReceived(_ topology: Topology) -> Bool {
+  /// Whether a partner may have written `topology`, or the file that proposes the program in `directory`.
+  private func isReceived(_ topology: Topology, withProgramIn directory: String) -> Bool {
+    // Options can remove the hosts from a topology, and a command can name a program without its topology.
+    let files = [path, "\(parentDirectory(of: directory))/topology.yaml"].filter { $0.fileExtension != "py" }
+    return isReceived(topology, at: path)
+      || files.contains { file in
+        guard let text = try? TopologyFile(path: file).text(isNamedInFile: true),
+          let written = try? TopologyDraft(yaml: text, file: file).topology
+        else { return false }
+        return written.code().contains { $0.source.directory == directory } && isReceived(written, at: file)
+      }
+  }
+
+  /// Whether a partner may have written `topology`, whose file is `path`.
+  private func isReceived(_ topology: Topology, at path: String) -> Bool {
     guard topology.namesOtherHosts, !hasLauncher, !Authorship.hasWritten(path) else { return false }
     // For a run directory, the keys were made beside the program or above it.
     let programs = TopologyFile(path: path).isInRun ? topology.code().map(\.source.directory) : []
@@ -175,22 +184,27 @@ package struct Admission {
     let ancestors = sequence(first: directory, next: parentDirectory).prefix(directory.pathNames.count)
     let allKeys = [presumedKeys] + ancestors.map { KeyDirectory(path: "\($0)/keys") }
     let siteKeys = allKeys.first(where: \.isOfSite)
-    let isOfSite = site != nil || siteKeys != nil || run?.hasProposedProgram(in: topology) == true
-    let wantsSandbox = choice.sandbox ?? (isOfSite || isReceived(topology))
+    let isOfSite =
+      site != nil || siteKeys != nil || run?.hasProposedProgram(in: topology) == true
+      || ancestors.contains { ProgramFiles.isProposed($0) } || ProgramFiles.isProposed(realPath(directory))
+    let isProposed = isOfSite || isReceived(topology, withProgramIn: directory)
+    let wantsSandbox = choice.sandbox ?? isProposed
     if wantsSandbox, choice.sandbox == nil, !isOfSite {
       note(
-        "note: \(path) names other hosts or sites, so its program counts as a partner's, and runs in a sandbox; see "
-          + "Documentation/reference/sandbox.md#when-it-applies")
+        "note: the program's topology names other hosts or sites, so it counts as a partner's, and runs in a sandbox; "
+          + "see Documentation/reference/sandbox.md#when-it-applies")
     }
     guard wantsSandbox || siteKeys != nil || sealed != nil else {
       try require(choice.grants == Grants(), "the options that begin with --allow need --sandbox")
-      Authorship.isRunOwn.store(!isOfSite && !hasLauncher && !isReceived(topology), ordering: .relaxed)
+      Authorship.isRunOwn.store(!isProposed && !hasLauncher, ordering: .relaxed)
       return false
     }
     let program = try sealed ?? checkingUsage { try SealedProgram(of: code, in: topology, at: path) }
     for warning in program.warnings where SandboxOptions.Choice.inherited == nil { note("warning: \(warning)") }
     let grants = try grants(beside: siteKeys)
-    let own = SiteDirectories(keys: allKeys.map(\.path), run: run?.path, program: directory)
+    let choices = choices ?? siteKeys.map { HostChoices(recordedWith: $0) } ?? HostChoices()
+    choices.selectLedger()
+    let own = SiteDirectories(keys: allKeys.map(\.path), run: run?.path, program: directory, chosen: choices.dataPaths)
     var data = data ?? topology.programData(of: nodes)
     if isForExport, wantsSandbox {
       data.removeAll { path in !grants.paths.contains { realPath(path).isWithin(realPath($0)) } }
@@ -226,7 +240,7 @@ package struct Admission {
         !topology.code().isEmpty, "\(model.caveat); leave out --sandbox and the options that begin with --allow")
       note("warning: \(model.caveat)")
     }
-    guard site != nil || TopologyFile(path: path).isInRun || isReceived(topology) else { return }
+    guard site != nil || TopologyFile(path: path).isInRun || isReceived(topology, at: path) else { return }
     let paths = nodes.filter(topology.hasData).map { realPath(topology.nodes[$0]?.dataPath ?? model.dataPath) }
     for path in Set(paths).sorted() { note("note: the model's data are in \(path.sanitized(atMost: .max))") }
   }

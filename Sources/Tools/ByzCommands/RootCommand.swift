@@ -43,6 +43,7 @@ package struct RootCommand: ParsableCommand {
         subcommands: [
           LaunchCommand.self, StatusCommand.self, InjectCommand.self, ResumeCommand.self, FollowCommand.self,
         ]),
+      CommandGroup(name: "Consortium", subcommands: [ProposeCommand.self, AcceptCommand.self]),
       CommandGroup(
         name: "Result",
         subcommands: [

@@ -35,14 +35,20 @@ extension AccountRecord {
   }
 }
 
-/// The record of a key directory of `byzsgd keys --site`.
+/// The record of a key directory of `byzsgd accept`.
 struct OwnKeys: AccountRecord {
   static let kind = "keys"
   /// Those whose secret keys were made or adopted there.
   var publicKeys: Set<String> = []
-  /// The value of the terms that were shown last.
+  /// The value of the terms that were accepted last.
   var terms: String?
   var grants: Grants?
+  var choices = HostChoices()
+  /// The fingerprints of all accepted proposals, in order.
+  var accepted: [String] = []
+  /// The ids of the accepted runs. A proposal that lacks keys does not count.
+  var runs: Set<String> = []
+  var confirmedMembers: [String] = []
 }
 
 /// The record of a run directory whose nodes were started on this host.

@@ -25,7 +25,7 @@ package struct Injection {
     self.failure = failure
     self.node = node
     self.directory = directory
-    target = try process(of: node)
+    target = try directory.process(of: node)
     let hasExited = ![nil, .ended(.exited(ExitStatus.completed))].contains(directory.readExit(of: node))
     guard target != nil || failure.kind == .restart && hasExited && isLauncherRunning else { throw notRunning }
     if failure.kind == .restart, target?.hasLauncher == false {
@@ -71,7 +71,7 @@ package struct Injection {
     if let target, failure.kind != .restart { return target.pid }
     let deadline = ContinuousClock.now + .milliseconds(failure.milliseconds ?? 0) + Self.startTimeout
     while ContinuousClock.now < deadline, directory.readSummary() == nil {
-      if let new = try? process(of: node), new.pid != target?.pid { return new.pid }
+      if let new = try? directory.process(of: node), new.pid != target?.pid { return new.pid }
       poll(nil, 0, Self.pollMilliseconds)
     }
     throw Failure(description: "\(node) has not started again; see \(RunDirectory.shown(directory.log(of: node)))")
@@ -79,7 +79,7 @@ package struct Injection {
 
   /// Nodes end with their launcher.
   private var isLauncherRunning: Bool {
-    directory.presentNodes.contains { (try? process(of: $0))?.hasLauncher == true }
+    directory.presentNodes.contains { (try? directory.process(of: $0))?.hasLauncher == true }
   }
 
   private var notRunning: RunDirectoryFailure {
@@ -96,22 +96,24 @@ package struct Injection {
       description: "\(node) runs on \(host.name); repeat the command there, with the directory "
         + "\(record.path)/\(host.label)".shellQuoted)
   }
+}
 
+extension RunDirectory {
   /// The process that runs `node` in this directory; nil if there is none.
   ///
   /// The directory may come from an attacker, so no ID in its files is believed. The process must hold the node's lock,
   /// run the command `node` for it, and have its log open under a path without links. If another process gets the ID
   /// during these checks, the handle still refers to the one that has ended.
-  private func process(of node: NodeID) throws -> ProcessHandle? {
-    if directory.lock(of: node).isUnsupported {
+  func process(of node: NodeID) throws -> ProcessHandle? {
+    if lock(of: node).isUnsupported {
       throw RunDirectoryFailure(description: "the run's file system has no locks, so the process of \(node) is unknown")
     }
-    guard let holder = directory.lock(of: node).holder else { return nil }
+    guard let holder = lock(of: node).holder else { return nil }
     guard holder > 0 else {
       throw RunDirectoryFailure(description: "\(node) runs on another host or in a container; repeat the command there")
     }
     let process = try ProcessHandle(holder)
-    let log = RunDirectory(path: URL(filePath: directory.path).resolvingSymlinksInPath().path).log(of: node)
+    let log = RunDirectory(path: URL(filePath: path).resolvingSymlinksInPath().path).log(of: node)
     let arguments = process.arguments.dropFirst()
     guard arguments.first == "node", arguments.contains("\(node)"), process.openFiles.contains(log) else {
       throw RunDirectoryFailure(

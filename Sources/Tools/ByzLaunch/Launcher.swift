@@ -1,7 +1,7 @@
 // ByzLaunch starts the nodes of a run as processes, and watches them. `Launcher` works on a `NodeGroup`: `LocalNodes`
 // on this host, or `RemoteNodes` over ssh or Slurm. For those, `LaunchMachine` decides without input or output, and a
-// `HostSession` answers on each host. `Manifests` describes nodes for Kubernetes. `SiteKeys` and `Terms` let
-// organisations exchange keys and compare what they agreed on, before each starts its own nodes.
+// `HostSession` answers on each host. `Manifests` describes nodes for Kubernetes. Organisations agree on a
+// `Proposal`, and each host's `Membership` records what it has accepted, before it starts its own nodes.
 //
 // The launcher is not a coordinator: nodes never contact it, and the result does not depend on it. Hosts may restart,
 // hang and lie, so nothing that a host sends can move a deadline without bound.

@@ -34,6 +34,14 @@ package struct ProgramOptions: Hashable, Sendable {
     self.processes = processes.value.map { _ in processes.integer(in: Self.processCounts, defaultValue: 1) }
   }
 
+  /// The same options without `processes` and the time limit, which each host of a consortium chooses for itself.
+  package var withoutChoicesOfHosts: ProgramOptions {
+    var options = self
+    options.processes = nil
+    options.stepLimitMilliseconds = nil
+    return options
+  }
+
   /// The arguments with those for `settings`.
   package var allArguments: [String] { settings.flatMap(\.arguments) + arguments }
 

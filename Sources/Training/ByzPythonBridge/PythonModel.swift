@@ -60,6 +60,13 @@ package struct PythonModel: Hashable, Sendable {
     return model
   }
 
+  /// The same model with the options of `ProgramOptions.withoutChoicesOfHosts`.
+  package var withoutChoicesOfHosts: PythonModel {
+    var model = self
+    model.options = options.withoutChoicesOfHosts
+    return model
+  }
+
   /// The same model with the description of `other`.
   package func described(as other: PythonModel) -> PythonModel {
     var model = self

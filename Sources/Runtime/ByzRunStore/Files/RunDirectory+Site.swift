@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzSystem
+import ByzText
 import ByzTopology
 import Foundation
 
@@ -13,6 +14,8 @@ extension RunDirectory {
     read(siteFile, atMost: 1024).map { String(decoding: $0, as: UTF8.self).trimmingCharacters(in: .newlines) }
   }
 
+  package static let howToResumeSite = "to continue: \(executableName) accept accepted.proposal --launch"
+
   /// Records that only the nodes of `site` run here, and closes the directory to other users.
   package func mark(asOfSite site: String) throws {
     if let reason = ByzSystem.makeDirectories(Self.absolute(path)) {
@@ -23,7 +26,7 @@ extension RunDirectory {
     try replaceFile(at: siteFile, with: Data("\(site)\n".utf8))
   }
 
-  /// Adds the files that `launch --site` would have written, for nodes that were started otherwise and have ended.
+  /// Adds the files that `accept --launch` would have written, for nodes that were started otherwise and have ended.
   /// A directory that also has other sites' nodes stays as it is.
   package func adopt(asOfSite site: String, in topology: Topology) throws {
     let own = try topology.nodes(ofSite: site)

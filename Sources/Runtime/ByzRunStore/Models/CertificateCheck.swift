@@ -75,7 +75,7 @@ package struct CertificateCheck: Encodable {
     guard let signed else {
       if program == nil { return }
       throw Failure(
-        description: "the certificate covers no program, since its run had no keys of \(executableName) keys --site")
+        description: "the certificate covers no program, since its run did not come from a proposal")
     }
     guard signed == SignedTerms(of: topology, files: signed.files) else {
       throw Failure(

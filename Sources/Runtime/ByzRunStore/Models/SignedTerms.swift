@@ -4,7 +4,7 @@ import Foundation
 
 /// What a certificate has of the terms of a run between sites. Their other lines follow from the topology.
 package struct SignedTerms: Hashable, Sendable {
-  /// The SHA-256 of all lines, which the sites have compared.
+  /// The SHA-256 of all lines, which the sites have accepted.
   package let hash: [UInt8]
   /// The last lines, with the hashes of the program's files and of the initial model.
   let files: [String]

@@ -29,7 +29,7 @@ struct SecurityValues {
       for case (let address?, let key) in reachable where !AddressSyntax.isLocal(address) {
         entry.section[key].report(
           "'\(address.shown())' can be reached from other hosts, where anyone could impersonate the nodes: make keys "
-            + "with \(executableName) keys (add --site if others take part), or set security: none")
+            + "with \(executableName) keys (or propose, if others take part), or set security: none")
         return .none
       }
     }
@@ -40,7 +40,7 @@ struct SecurityValues {
     guard let first = keyless.first else { return }
     let names = keyless.count == 1 ? "\(first) has" : "\(first) and \(keyless.count - 1) more nodes have"
     field.report(
-      "\(names) no public_key: list every node under nodes, and make keys with \(executableName) keys (add --site if "
+      "\(names) no public_key: list every node under nodes, and make keys with \(executableName) keys (or propose, if "
         + "others take part), or set security: none")
   }
 

@@ -30,7 +30,7 @@ extension Topology {
         "The name of the run, with which the name of its directory begins. Default: the file's name."),
       "run_id": .anyText.described(
         "Tells this run from others with the same fields and keys, in letters, digits, `.`, `_` and `-`. Nodes sign "
-          + "each step only once under an id, so a new run needs a new one. `launch` chooses it, except with `--site`. "
+          + "each step only once under an id, so a new run needs a new one. `launch` and `propose` choose it. "
           + "All nodes must agree on it."),
       "seed": .integer(in: 0...Int.max).described(
         "The seed for the initial model, the batches and other random choices. The noise of differential privacy "

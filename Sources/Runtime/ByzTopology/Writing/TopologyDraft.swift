@@ -22,14 +22,15 @@ package struct TopologyDraft {
   /// - Parameters:
   ///   - text: the file's text; nil to read the file.
   ///   - path: the file's path, also for error messages.
-  ///   - assignments: arguments of `--set`. Like `faults`, they change `topology` and not `text`.
+  ///   - assignments: arguments of `--set`. Like `faults` and `defaults`, they change `topology` and not `text`.
   package init(
-    yaml text: String? = nil, file path: String, overriding assignments: [String] = [], faults: [String] = []
+    yaml text: String? = nil, file path: String, overriding assignments: [String] = [], faults: [String] = [],
+    assuming defaults: [String] = []
   ) throws(TopologyError) {
     self.path = path
     self.text = try TopologyFile(path: path).text(given: text)
     topology = try Topology(
-      yaml: self.text, file: path, overriding: assignments + ["security=none"], faults: faults)
+      yaml: self.text, file: path, overriding: assignments + ["security=none"], faults: faults, assuming: defaults)
   }
 }
 

@@ -140,7 +140,7 @@ extension TopologyTemplate {
 
   private var trainingLines: String {
     let ofApp = """
-        # One step for each round of the app. Before organisations compare their terms, write that number here.
+        # One step for each round of the app. To train for fewer, write that number here.
         # steps: 10
         # The default. With workers.byzantine: 0, it is fedavg.
         # aggregation: guarded-mda

@@ -10,7 +10,7 @@ import Foundation
 
 struct KeysCommand: Command {
   static let configuration = CommandConfiguration(
-    commandName: "keys", abstract: "Create or exchange the keys of nodes.",
+    commandName: "keys", abstract: "Create the keys of your own nodes.",
     discussion: """
       Each node has a key pair, which authenticates it and encrypts its connections. Public keys belong in the \
       topology. Never give a secret key to others. Existing keys are never overwritten.
@@ -19,15 +19,7 @@ struct KeysCommand: Command {
 
         \(executableName) keys topology.yaml
 
-      Organisations that do not trust each other each create their own keys, and send the file SITE.pub to one of \
-      them. That site concatenates the files, and all import the result:
-
-        \(executableName) keys topology.yaml --site alpha
-        \(executableName) keys topology.yaml --import all.pub
-
-      Once the topology has all keys, both commands print a hash of the terms, which are the topology, the keys and \
-      the program. Compare this hash with every other site before you launch. Neither command executes the program. \
-      Both save any --allow-* options beside your keys, and later commands apply them to the sandbox.
+      Organisations that do not trust each other use \(executableName) propose and accept instead.
 
       With --node and no topology, it creates one node's key, and prints the public key.
       """)
@@ -46,45 +38,18 @@ struct KeysCommand: Command {
     completion: .directory)
   var keys: String?
 
-  @Option(help: "Create the keys of this site, or of SITE/HOST, and write SITE.pub beside the topology.")
-  var site: String?
-
-  @Option(
-    name: .customLong("import"), parsing: .upToNextOption,
-    help: ArgumentHelp("Add other sites' public keys from these files to the topology.", valueName: "file.pub"),
-    completion: .file(extensions: ["pub"]))
-  var imports: [String] = []
-
-  @Flag(help: "With --site: accept keys that you made elsewhere. Never use this for keys that you received.")
-  var adopt = false
-
-  @OptionGroup var code: CodeOption
-
   func perform() throws -> Int32 {
     try require(keys?.isEmpty != true, "--keys is empty; name a directory")
     let ids = try nodes.map { name in
       try unwrap(NodeID(name), "--node '\(name)': must be a node such as server-0 or worker-3")
     }
-    let isExchange = site != nil || !imports.isEmpty
-    try require(isExchange || code.files.isEmpty, "--code is only for --site and --import")
-    try require(
-      code.sandbox.arguments.isEmpty, "keys stores only grants; pass --no-sandbox to each command that needs it")
-    try require(site != nil || !adopt, "--adopt is only for --site")
-    if isExchange {
-      try require(ids.isEmpty, "--node cannot be combined with --site or --import, which are for all nodes of a site")
-      let path = try unwrap(topology, "keys: give the topology before --site or --import")
-      try checkingUsage { try exchangeKeys(in: path, directory: directory(for: path)) }
-    } else if let topology {
+    if let topology {
       try makeKeys(of: ids.isEmpty ? nil : Set(ids), in: topology)
     } else {
       try require(!ids.isEmpty, "keys: give a topology, or --node ID, or both")
       for id in ids { try makeKey(of: id) }
     }
     return ExitStatus.completed
-  }
-
-  private func directory(for topology: String) -> KeyDirectory {
-    keys.map { KeyDirectory(path: $0) } ?? KeyDirectory.beside(topology: topology)
   }
 
   private func makeKey(of id: NodeID) throws {
@@ -100,14 +65,15 @@ struct KeysCommand: Command {
   }
 
   private func makeKeys(of nodes: Set<NodeID>?, in path: String) throws {
-    let directory = directory(for: path)
+    let directory = keys.map { KeyDirectory(path: $0) } ?? KeyDirectory.beside(topology: path)
+    try require(!directory.isOfSite, "\(directory.path) has the keys of one site; \(executableName) accept makes these")
     let assignment = try checkingUsage { try KeyAssignment(file: path, directory: directory, nodes: nodes) }
     try checkingUsage(assignment.write)
     for key in assignment.newKeys { Authorship.record(key, in: path) }
     if !assignment.newKeys.isEmpty, assignment.topology?.code().isEmpty == false, !Authorship.hasWritten(path) {
       note(
         "note: with all keys, the program counts as your own, and runs WITHOUT a sandbox. If others have proposed it, "
-          + "begin again in a new directory, with --site")
+          + "ask them for a file of \(executableName) propose instead")
     }
     var lines = assignment.decisions.sorted { $0.key < $1.key }.compactMap { id, decision in
       let file = directory.file(of: "\(id)")

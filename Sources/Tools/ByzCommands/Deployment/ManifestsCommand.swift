@@ -19,8 +19,8 @@ struct ManifestsCommand: Command {
       the other objects without losing the run. This command contacts no cluster, and does not execute your Python \
       files.
 
-      If your keys come from \(executableName) keys --site, this command and each pod accept only the terms (topology, \
-      keys and program) that you compared with the other sites. Pods cannot create a sandbox, so a site's program \
+      If your keys come from \(executableName) accept, this command and each pod accept only the terms (topology, \
+      keys and program) that you have reviewed there. Pods cannot create a sandbox, so a site's program \
       needs --no-sandbox.
       """)
 

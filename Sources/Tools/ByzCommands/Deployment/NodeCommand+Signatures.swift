@@ -18,7 +18,7 @@ extension NodeCommand {
     let command = [executableName] + programArguments.dropFirst() + ["--set", "run_id=run-\(number)"]
     return "\(node) has already signed vectors of a run of this topology, and will not sign these steps again. To "
       + "continue that run, pass its directory with --run-directory and --resume. A new run needs a new id, the same "
-      + "at all nodes. Sites write it into run_id of their topologies, and compare the terms again. If all "
+      + "at all nodes. Sites accept a proposal with another name. If all "
       + "nodes are yours, start each like this: \(command.map(\.shellQuoted).joined(separator: " "))"
   }
 }

@@ -25,8 +25,8 @@ struct NodeCommand: Command {
       The topology must have an address for every server; \(executableName) init writes these. Nodes can start in any \
       order. With --resume, any number of them can be restarted at any time.
 
-      If its key comes from \(executableName) keys --site, the node accepts only the terms (topology, keys and \
-      program) that you compared with the other sites, and runs the program in a sandbox. It needs the file terms.txt \
+      If its key comes from \(executableName) accept, the node runs only the terms (topology, keys and \
+      program) that you have accepted, and runs the program in a sandbox. It needs the file terms.txt \
       beside its key.
 
       Exit status, if a restart may help:
@@ -233,7 +233,7 @@ struct NodeCommand: Command {
         + "\(RunDirectory.shown(directory.path)) --set training.steps=...")
   }
 
-  /// Lets a server sign `terms`, and lets the node restart with them after its site has compared those of the next run.
+  /// Lets a server sign `terms`, and lets the node restart with them after its site has accepted those of the next run.
   private func record(_ terms: Terms?, of node: NodeID, in directory: RunDirectory, _ keys: KeyDirectory) throws {
     guard let terms else {
       unlink(Terms.file(in: directory.nodeDirectory(of: node)))

@@ -10,14 +10,6 @@ import Foundation
 
 /// What a launcher does in addition if it runs only one site's nodes.
 extension RunLaunch {
-  static let missingTerms = "your keys have no terms; run \(executableName) keys TOPOLOGY --site NAME"
-
-  func checkOwnKeys() throws {
-    // Without all keys, only a draft can be read.
-    let draft = try checkingUsage { try TopologyDraft(file: topologyPath, overriding: options.assignments) }
-    try admission().checkOwnKeys(in: draft.topology)
-  }
-
   func admission() throws -> Admission {
     let run = previous?.directory ?? RunDirectory(path: RunDirectory.absolute(directoryPath))
     var admission = try Admission(topologyPath, options.code.sandbox, site: site, keys: options.hosts.keys, run: run)
@@ -29,13 +21,9 @@ extension RunLaunch {
   func admitSite(to topology: Topology, by consent: CodeConsent) throws -> AdmittedTopology {
     let admission = try admission()
     let nodes = try topology.nodes(ofSite: site)
-    let admitted = try admission.admit(
-      topology, for: nodes, by: consent, continuing: previous?.directory.path,
-      advice: isResuming ? "Then resume with --topology TOPOLOGY" : nil)
-    let terms = try unwrap(admitted.terms, Self.missingTerms)
+    let admitted = try admission.admit(topology, for: nodes, by: consent, continuing: nil, advice: nil)
     if !isResuming { try checkIDIsNew(in: topology, for: nodes, admission.keys()) }
-    announce(terms, of: topology, for: nodes)
-    try admission.storeGrants()
+    if let terms = admitted.terms { announce(terms, of: topology, for: nodes) }
     return admitted
   }
 
@@ -43,9 +31,8 @@ extension RunLaunch {
     for node in nodes {
       try require(
         !RestartRecord.mayHaveSigned(in: keys.signingRecords(of: "\(node)"), run: topology.digestText),
-        "\(topologyPath): \(node) has already signed vectors of the run \(topology.runName), and signing its steps "
-          + "again would look like an attack. Continue that run with \(executableName) resume. For a new run, all "
-          + "sites write a new id into their topology, as in run_id: second-run, and compare the terms again")
+        "\(node) has already signed vectors of the run \(topology.runName), and signing its steps again would look like "
+          + "an attack. Restore the directory runs/\(topology.runName), or ask for a proposal with another name")
     }
   }
 }
@@ -53,21 +40,6 @@ extension RunLaunch {
 /// Prints what a site should see before its `nodes` start.
 func announce(_ terms: Terms, of topology: Topology, for nodes: [NodeID]) {
   note("terms: \(terms.value)")
-  note("addresses: \(Terms.addressValue(of: topology))")
   note(topology.ownChoices(of: nodes))
   for warning in topology.toleranceWarnings { note("warning: \(warning)") }
-}
-
-extension RunDirectoryOption {
-  /// The directory of a site's new run. By default it has the run's name, so it is the same at all sites.
-  func siteDirectory(for topology: Topology) throws -> RunDirectory {
-    guard runDirectory == nil else { return try directory(for: topology) }
-    let path = "runs/\(topology.runName)"
-    try require(
-      RunDirectory.isUnused(path),
-      "\(path) is not empty; continue its run with \(executableName) resume \(path), "
-        + "or name a new directory with --run-directory"
-    )
-    return RunDirectory(path: RunDirectory.absolute(path))
-  }
 }

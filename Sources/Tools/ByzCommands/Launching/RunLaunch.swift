@@ -23,6 +23,8 @@ struct RunLaunch {
   var site: String?
   /// Whether a sweep has started this run, perhaps beside others.
   var isPartOfSweep = false
+  /// Nil to start the nodes without waiting for other sites.
+  var wait: Wait?
 
   enum Start {
     case new(RunDirectoryOption)
@@ -77,7 +79,7 @@ struct RunLaunch {
     let admitted = try site == nil ? admission().confine(read, by: consent) : admitSite(to: read, by: consent)
     try require(
       shell == nil || !admitted.isConfined,
-      "--over runs only your own programs, without a sandbox; run launch --site or node on each host instead")
+      "--over runs only your own programs, without a sandbox; use propose and accept instead")
     var topology = try admitted.prepare(running: shell == nil ? read.nodes(ofSite: site) : [])
     // Each execution signs under a new id.
     if site == nil, topology.areVectorsSigned {
@@ -104,7 +106,7 @@ struct RunLaunch {
   ///
   /// - Throws: `UsageFailure` if it cannot continue with `topology`.
   private func checkChanges(from previous: StoppedRun, to topology: Topology) throws {
-    try previous.checkContinuation(with: topology)
+    try checkContinuation(from: previous.topology, to: topology)
     try previous.checkSteps(of: topology)
     let schedule = previous.topology.scheduleChange(to: topology, after: previous.directory.readSummary()?.steps)
     if let schedule, !options.terminal.quiet { note(schedule) }
@@ -134,7 +136,8 @@ struct RunLaunch {
   func openDirectory(for topology: Topology) throws -> RunDirectory {
     switch start {
     case .new(let option):
-      return try site == nil ? option.directory(for: topology) : option.siteDirectory(for: topology)
+      // A power failure may have left the beginning of a site's directory.
+      return try site == nil ? option.directory(for: topology) : RunDirectory(path: directoryPath)
     case .stopped(let previous):
       try site == nil ? previous.directory.reopen() : previous.directory.reopenSite(for: topology)
       if let change = memberChange(from: previous, to: topology) {
@@ -146,8 +149,10 @@ struct RunLaunch {
 
   func report(_ summary: RunSummary, of topology: Topology, in directory: RunDirectory, _ display: Display) throws {
     let hasLostNodes = summary.outcome == .failed && summary.steps > 0 && !summary.lost.isEmpty
-    let canCertify = summary.outcome == .uncertified && site == nil
-    if hasLostNodes || canCertify || [.interrupted, .stopped].contains(summary.outcome) {
+    let canResume = hasLostNodes || [.interrupted, .stopped, .uncertified].contains(summary.outcome)
+    if canResume, site != nil {
+      display.show(RunDirectory.howToResumeSite)
+    } else if canResume {
       let arguments = resumeArguments(of: topology, in: directory)
       ResultFile.write(.resume, arguments)
       display.show("to continue: \(executableName) resume \(arguments.map(\.shellQuoted).joined(separator: " "))")
@@ -193,7 +198,6 @@ struct RunLaunch {
 
   /// Makes the checks, and leaves the run directory as it is.
   private func planLocalRun() throws -> LocalPlan {
-    if site != nil { try checkOwnKeys() }
     var (topology, terms) = try prepareTopology()
     let nodes = try topology.nodes(ofSite: site)
     let keys = try topology.security == .curve && !isPartOfSweep ? admission().keys() : nil
@@ -209,15 +213,16 @@ struct RunLaunch {
       let elsewhere = RemoteHost.servers(in: topology).map(\.description).joined(separator: ", ")
       try require(
         elsewhere.isEmpty,
-        "\(topologyPath): \(elsewhere): the address belongs to another host; pass --site to run only your site's "
-          + "nodes, or --over ssh if all hosts are yours")
+        "\(topologyPath): \(elsewhere): the address belongs to another host; pass --over ssh if all hosts are yours, "
+          + "and otherwise use \(executableName) propose")
       // Each node reads its own key. Reading all keys first reports errors early.
       _ = try options.hosts.readKeys(of: topology, at: topologyPath, in: keys)
     }
     if let problem = VectorPlacement(topology).problem(running: nodes, in: directoryPath) {
       throw UsageFailure(description: "\(topologyPath): \(problem)")
     }
-    if !isResuming, topology.initialModel != nil {
+    // A site's host may lack the file, if its nodes do not need it.
+    if !isResuming, topology.initialModel != nil, site == nil {
       try checkingUsage { try InitialModel(of: topology).check() }
       if InitialModel(of: topology).hasCertificate { note("note: initial_model: \(ExportedFile.certificateHint)") }
     }
@@ -230,12 +235,17 @@ struct RunLaunch {
     // Each node starts its own Python processes.
     topology.model.release()
     CustomFunctions.shared.release()
+    if let wait, let terms = plan.terms, let keys,
+      let status = try waitForSites(wait, in: topology, terms: terms, keys: keys)
+    {
+      return status
+    }
     let directory = try openDirectory(for: topology)
     if let site { try directory.mark(asOfSite: site) }
     let display = options.terminal.display(for: topology)
     let hostCount = Set(plan.nodes.compactMap { topology.nodes[$0]?.host }).count
     if hostCount > 1 {
-      let advice = site == nil ? "pass --over ssh" : "pass --site SITE/HOST on each"
+      let advice = site == nil ? "pass --over ssh" : "accept with --site SITE/HOST on each"
       display.show("warning: all nodes run on this host; to run them on their \(hostCount) hosts, \(advice)")
     }
     KeyDirectory.forget(directory)

@@ -18,15 +18,16 @@ struct ChosenModel {
 
   var trustedWorkers: [NodeID] { trustedNodes?.filter { $0.role == .worker } ?? [] }
 
-  /// The run's Python model with the program that the user has named, as `node` runs it.
+  /// The run's Python model with the program that the user has named, or else has accepted, as `node` runs it.
   ///
   /// - Throws: `UsageFailure` if there is none, if the site has agreed to another program, or if this model was trained
   ///   with different frozen tensors.
   func program(at path: String?, of node: NodeID? = nil, reading data: [String], _ admission: Admission) throws
     -> PythonModel
   {
-    let path = try unwrap(
-      path, "name the \(topology.isFlowerApp ? "directory of the Flower app" : "Python program") of this model")
+    let isNamed = path != nil
+    let request = "name the \(topology.isFlowerApp ? "directory of the Flower app" : "Python program") of this model"
+    let path = try unwrap(path ?? (site == nil ? nil : topology.model.python?.source.path), request)
     let own = try unwrap(topology.model.python, "\(path): the model of this run is not a Python model")
     let program = ProgramSource(named: RunDirectory.absolute(path))
     let wanted = own.isFlowerApp ? "the directory of its Flower app" : "the file of its Python program"
@@ -38,9 +39,11 @@ struct ChosenModel {
     }
     let consent = CodeConsent(beside: nil, files: named.code().map(\.path))
     if site != nil, let trustedNodes {
-      try admission.admit(
+      let admitted = try admission.admit(
         named, for: trustedNodes, by: consent, continuing: directory.path,
         advice: "For the model of a run that has ended, restore the files that it had", reading: data)
+      // Only accepted terms let a run directory choose the program.
+      try require(isNamed || admitted.terms != nil, request)
     } else {
       let workers = topology.quorums.workerIDs
       try admission.confine(consent.permit(named, for: workers, from: path), for: workers, reading: data)

@@ -149,8 +149,8 @@ struct HostOptions: ParsableArguments {
     let directory = directory ?? keyDirectory(for: path)
     try require(
       !directory.isOfSite,
-      "\(directory.path) has keys of \(executableName) keys --site, which are only for the terms that sites have "
-        + "compared; start their nodes with \(executableName) launch --site or \(executableName) node")
+      "\(directory.path) has the keys of one site, which are only for the terms that it has accepted; start its nodes "
+        + "with \(executableName) accept --launch or \(executableName) node")
     var found: [NodeID: SecretKey] = [:]
     var problems: [String] = []
     for node in topology.quorums.nodeIDs {

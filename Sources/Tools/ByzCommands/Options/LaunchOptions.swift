@@ -7,7 +7,6 @@ enum OptionHeading {
   static let topology = "Topology and faults"
   static let output = "Output"
   static let hosts = "Several hosts"
-  static let site = "One site of several"
 }
 
 /// The options of `launch` and `resume`.

@@ -5,13 +5,15 @@ import ByzTopology
 import ByzTransport
 import Foundation
 
-/// Keeps what a proposed program reads apart from a site's keys, runs and other files. The proposer has written the
-/// paths in the topology, and may have sent links.
+/// Keeps what a proposed program reads apart from a site's keys, runs and other files. If it came in loose files, a
+/// partner has written the paths in its topology, and may have sent links.
 struct SiteDirectories {
   let keys: [String]
   var run: String?
   /// The directory of the program.
   var program: String?
+  /// The data directories that the user has chosen for this host. They need no grant.
+  var chosen: [String] = []
 
   /// Directories of which the program may read nothing.
   private var closed: [String] { (keys + [run, stateDirectory].compactMap(\.self)).map(RunDirectory.absolute) }
@@ -33,7 +35,7 @@ struct SiteDirectories {
       }
     }
     let proposed = data + [topology.initialModel].compactMap(\.self).filter { access($0, F_OK) == 0 }
-    for path in proposed.map(realPath) where !isBesideProgram(path) {
+    for path in proposed.map(realPath) where !isBesideProgram(path) && !chosen.map(realPath).contains(path) {
       try require(
         granted.contains { path.isWithin(realPath($0)) },
         "the topology lets the program read \(path), which is not among its own files. If you want that, add "

@@ -172,8 +172,9 @@ struct InitCommand: Command {
       \(tolerance.map { "\($0)\n" }.joined())next steps:
       \(scripts ?? "")\(description)\
         \(executableName) keys \(output)
-            creates the keys, if all hosts are yours; otherwise each organisation adds --site NAME to this command
-            and to launch, see Documentation/hosts/organisations.md
+            creates the keys, if all hosts are yours
+        \(executableName) propose \(output)
+            otherwise writes the file that you send to the other sites; see Documentation/hosts/organisations.md
         \(executableName) check \(output)
             prints what the topology tolerates and costs
       \(start)

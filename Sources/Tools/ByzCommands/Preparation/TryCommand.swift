@@ -26,19 +26,14 @@ struct TryCommand: Command {
         \(executableName) try my-app -- --run-config 'num-server-rounds=2'
         \(executableName) try my-scripts --set model.server=server.py --set model.client=client.py
 
-      With --site, you test a proposed topology on your own data before you agree to it. The program runs in its \
-      sandbox for a few steps. Nothing is sent or saved, and no privacy budget is spent:
-
-        \(executableName) try topology.yaml --site beta
-
       Exit status: 1 if the run failed, or if its loss ended far above the initial one.
       """)
 
   @Argument(
     help: ArgumentHelp(
-      "A Python program, or the directory of a Flower app. With --site, a topology."
+      "A Python program, or the directory of a Flower app."
         + (SwiftModel.compiled == nil ? "" : " Default: the model in this executable."), valueName: "program"),
-    completion: .file(extensions: ["py", "yaml", "yml"]), transform: pathOrExample)
+    completion: .file(extensions: ["py"]), transform: pathOrExample)
   var file: String?
 
   /// The model of this executable, unless the user has named a file.
@@ -61,9 +56,6 @@ struct TryCommand: Command {
     completion: .directory, transform: pathOrExample)
   var testData: String?
 
-  @Option(help: "Test a proposed topology with the nodes and the data of this site, or of SITE/HOST.")
-  var site: String?
-
   @OptionGroup var arguments: ProgramArguments
   @OptionGroup var fields: FieldOverrides
   @OptionGroup var destination: RunDirectoryOption
@@ -71,14 +63,12 @@ struct TryCommand: Command {
   @OptionGroup(title: "Sandbox") var sandbox: SandboxOptions
 
   func perform() throws -> Int32 {
-    try require(file != nil || site == nil, "--site needs the proposed topology")
     try require(file != nil || compiled != nil, "name a Python program, or the directory of a Flower app")
     PrivateRun.declareTerminal(of: "try")
-    if let site { return try tryProposal(at: site) }
     try require(
-      !["yaml", "yml"].contains(program.fileExtension),
-      "\(program): a topology needs --site, with the name of your site"
-        + (SwiftModel.compiled == nil ? "" : "; to try only the model, leave it out, and pass --data"))
+      !["yaml", "yml", "proposal"].contains(program.fileExtension),
+      "\(program): try takes only a model; \(executableName) simulate runs a topology, and \(executableName) accept "
+        + "tries a proposal")
     // If the program misses a file, its error then names the options of this command.
     setenv("BYZSGD_TRY", "1", 1)
     let display = Display(isQuiet: terminal.quiet)

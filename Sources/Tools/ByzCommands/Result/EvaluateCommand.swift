@@ -27,8 +27,8 @@ struct EvaluateCommand: Command {
       A whole run is evaluated on the test data. One site's run, one node's model and an exported Python model are \
       evaluated on the validation data. If only one kind of data exists, it is used.
 
-      For one site's run, the program runs in its sandbox, and only under the terms that you compared with the other \
-      sites. If you have started your site's nodes by hand, add --topology and --site.
+      One site's run needs no program: the one that you have accepted for it runs, in its sandbox. If you have \
+      started your site's nodes by hand, add --topology and --site.
 
       Exit status: 0 if the model was measured and meets all requirements, allowing for sampling error; 5 if it \
       clearly fails one; 6 if one is undecided; 1 or 64 after an error. Without --require, nothing is judged.
@@ -83,15 +83,8 @@ struct EvaluateCommand: Command {
   /// `topology` with the directory of `--data` for all nodes.
   func withNamedData(_ topology: Topology) -> Topology {
     guard let path = dataPath else { return topology }
-    return topology.with {
+    return topology.readingData(in: path).with {
       for node in topology.quorums.nodeIDs { $0.nodes[node]?.dataPath = path }
-      if var model = topology.model as? SwiftModel {
-        model.dataPath = path
-        $0.model = model
-      }
-      guard var model = topology.model.python else { return }
-      model.dataPath = path
-      $0.model = model
     }
   }
 

@@ -35,8 +35,8 @@ struct ExportCommand: Command {
         \(executableName) export runs/first tuned train.py
 
       Since no single server is trusted, each parameter is the median of the servers' values. If f servers may be \
-      Byzantine, this needs checkpoints of the same step from 2f + 1 servers. It also works during a run. After launch \
-      --site, you get your own worker's final model, or else your server's newest one, and --best selects by your \
+      Byzantine, this needs checkpoints of the same step from 2f + 1 servers. It also works during a run. At one site \
+      of several, you get your own worker's final model, or else your server's newest one, and --best selects by your \
       validation data. If you have started your site's nodes by hand, add --topology and --site.
 
       The command prints a hash of the model. Equal hashes show that two sites have the same model. Different hashes \

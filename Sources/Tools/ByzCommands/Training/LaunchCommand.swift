@@ -22,10 +22,7 @@ struct LaunchCommand: Command {
       With --over slurm, the nodes are spread over a Slurm allocation, which is requested if you have none. A requeued \
       job resumes its run.
 
-      With --site, only your organisation's nodes run, on this host. The run directory defaults to runs/NAME. First \
-      exchange keys with the other sites (\(executableName) keys --site). Until the first step, a table shows the \
-      links to them. The summary and the exit status cover only your nodes. Afterwards, \(executableName) evaluate \
-      measures the model.
+      Organisations that do not trust each other each start their own nodes, with \(executableName) accept --launch.
 
       Exit status: 0 if the run completed, even if it lost as many nodes as may be Byzantine; 1 if it failed or the \
       model diverged; 8 if the final model lacks its certificate; 64 for wrong usage or an invalid topology; 130 after \
@@ -41,36 +38,14 @@ struct LaunchCommand: Command {
     var over: RemoteShell.Kind?
   }
 
-  struct Selection: ParsableArguments {
-    @Option(help: "Run only the nodes of this site, or of SITE/HOST. The others launch theirs.")
-    var site: String?
-
-    @Flag(help: "With --site: only test the links to the other sites. Exit status 0 if all are up, and else 1.")
-    var testLinks = false
-
-    @Option(help: ArgumentHelp("How long --test-links waits for the other sites. Default: 120.", valueName: "seconds"))
-    var wait: Int?
-  }
-
   @OptionGroup(title: OptionHeading.output) var destination: RunDirectoryOption
   @OptionGroup(title: OptionHeading.hosts) var remote: Remote
-  @OptionGroup(title: OptionHeading.site) var selection: Selection
   @OptionGroup var options: LaunchOptions
   @OptionGroup var launcher: LauncherOption
 
   var over: RemoteShell.Kind? { remote.over }
-  var site: String? { selection.site }
 
-  func validate() throws {
-    if site != nil && over != nil {
-      throw ValidationError("--site cannot be combined with --over; run it on the host of the site's nodes")
-    }
-    if selection.testLinks && site == nil { throw ValidationError("--test-links needs --site") }
-    if let wait = selection.wait, !selection.testLinks || !(5...1_000_000 ~= wait) {
-      throw ValidationError("--wait must be from 5 to 1000000 seconds, and needs --test-links")
-    }
-    try options.hosts.check(over: over)
-  }
+  func validate() throws { try options.hosts.check(over: over) }
 
   func perform() throws -> Int32 {
     launcher.endWithParent()
@@ -83,9 +58,9 @@ struct LaunchCommand: Command {
       }
       destination.runDirectory = path
     }
-    let launch = RunLaunch(
-      topologyPath: topology, start: .new(destination), shell: over, options: options, site: site,
-      isPartOfSweep: launcher.launchedBy != nil)
-    return try selection.testLinks ? launch.testLinks(for: .seconds(selection.wait ?? 120)) : launch.run()
+    return try RunLaunch(
+      topologyPath: topology, start: .new(destination), shell: over, options: options,
+      isPartOfSweep: launcher.launchedBy != nil
+    ).run()
   }
 }

@@ -23,8 +23,7 @@ struct ResumeCommand: Command {
       To add, remove or move nodes, pass a new topology with --topology. The command then first prints what the run \
       tolerates with its new members.
 
-      After launch --site, only your site's nodes continue. To change what the sites have agreed on, each site edits \
-      its topology, compares the new hash from \(executableName) keys --site with the others, and passes --topology.
+      One site's part of a run continues with \(executableName) accept --launch instead.
 
       A run directory may come from an untrusted source, so it never decides which code runs or which of your keys are \
       used. Pass your Python files with --code. Pass your secret keys with --keys for a run over ssh, or if you have \
@@ -63,6 +62,7 @@ struct StoppedRun {
 
   /// - Parameter path: the topology with which the run continues; nil for its own.
   func resume(with path: String?, _ options: LaunchOptions) throws -> Int32 {
+    try require(directory.site == nil, "this is one site's part of a run; \(RunDirectory.howToResumeSite)")
     try checkingUsage { try options.hosts.check(over: record?.shell) }
     let overrides = options.overrides
     let wanted =
@@ -71,15 +71,14 @@ struct StoppedRun {
         try directory.readTopology(overriding: self.overrides(with: options.assignments), faults: overrides.faults)
       }
     // The model of a new topology may be unknown until its program has run.
-    if wanted.isDescribed { try checkContinuation(with: wanted) }
+    if wanted.isDescribed { try checkContinuation(from: topology, to: wanted) }
     if let summary = try completedSummary(for: wanted, options) {
       return try options.terminal.report(summary, directory)
     }
     var launch = options
     if let record { launch.hosts.reach = try options.hosts.reach.completed(for: record) }
     return try RunLaunch(
-      topologyPath: path ?? directory.topology, start: .stopped(self), shell: record?.shell, options: launch,
-      site: record == nil ? directory.site : nil
+      topologyPath: path ?? directory.topology, start: .stopped(self), shell: record?.shell, options: launch
     ).run()
   }
 
@@ -89,7 +88,7 @@ struct StoppedRun {
     let areListedForOwnKeys = topology.quorums.workerIDs.allSatisfy {
       topology.nodes[$0] == NodePlacement(publicKey: topology.publicKeys[$0]) && keys.holdsSecretKey(of: "\($0)")
     }
-    let getsNewKeys = record == nil && directory.site == nil && topology.areVectorsSigned && areListedForOwnKeys
+    let getsNewKeys = record == nil && topology.areVectorsSigned && areListedForOwnKeys
     let setsCount = assignments.contains { $0.hasPrefix("workers.count=") || $0.hasPrefix("workers=") }
     let dropsList = setsCount && getsNewKeys && !topology.quorums.workers.hasGaps
     // That topology always states all fields, even those with their default.
@@ -99,27 +98,22 @@ struct StoppedRun {
   /// The summary of the run; nil unless it has completed all steps.
   ///
   /// - Throws: `UsageFailure` if the run is past the last step of `wanted`.
-  private func completedSummary(for wanted: Topology, _ options: LaunchOptions) throws -> RunSummary? {
+  func completedSummary(for wanted: Topology, _ options: LaunchOptions) throws -> RunSummary? {
     guard let summary = directory.readSummary() else { return nil }
     let more =
       directory.site == nil
       ? "to continue, ask for more steps with --set training.steps=..."
-      : "to continue, all sites raise training.steps in their topologies, compare the terms, and pass --topology"
+      : "to continue, one site proposes more steps with \(executableName) propose --continue"
     try require(wanted.training.steps >= summary.steps, "the run has already reached step \(summary.steps); \(more)")
     guard summary.outcome == .completed, wanted.training.steps == summary.steps else { return nil }
+    // After a power failure, other sites may still need the result from nodes that were serving it.
+    let wasServing = directory.ownNodes(in: topology).contains {
+      directory.readSummary(of: $0, in: topology)?.isServing == true
+    }
+    if directory.site != nil, wasServing { return nil }
     options.terminal.display(for: topology).show(
       "the run has completed its \(summary.steps) steps; \(more)")
     return summary
-  }
-
-  /// - Throws: `UsageFailure` if the nodes of `wanted` would reject the checkpoints of this run.
-  func checkContinuation(with wanted: Topology) throws {
-    try require(
-      wanted.seed == topology.seed,
-      "the run has seed \(topology.seed), which cannot be changed; omit --set seed, and keep it in a new topology")
-    try require(
-      wanted.model.tensors == topology.model.tensors,
-      "the model of a run cannot be changed; omit options that set the field model, and keep it in a new topology")
   }
 
   /// - Throws: `UsageFailure` if the run has checkpoints beyond the last step of `wanted`.
@@ -133,4 +127,14 @@ struct StoppedRun {
       throw UsageFailure(description: "\(failures[0])")
     }
   }
+}
+
+/// - Throws: `UsageFailure` if the nodes of `wanted` would reject the checkpoints of a run with `topology`.
+func checkContinuation(from topology: Topology, to wanted: Topology) throws {
+  try require(
+    wanted.seed == topology.seed,
+    "the run has seed \(topology.seed), which cannot be changed; omit --set seed, and keep it in a new topology")
+  try require(
+    wanted.model.tensors == topology.model.tensors,
+    "the model of a run cannot be changed; omit options that set the field model, and keep it in a new topology")
 }

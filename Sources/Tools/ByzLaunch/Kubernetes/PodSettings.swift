@@ -10,7 +10,7 @@ package struct PodSettings {
   package var dataClaims: [NodeID?: String] = [:]
   /// The code of the nodes. With terms, it is that of the sealed copy.
   package var programs: [ProgramFiles] = []
-  /// The terms that the site has compared, which each pod checks again; nil in a run of one person.
+  /// The terms that the site has accepted, which each pod checks again; nil in a run of one person.
   package var terms: Terms?
   package var storageClass: String?
   /// The request and the limit of each pod, from which its threads follow; nil for a small request and a limit of 1.

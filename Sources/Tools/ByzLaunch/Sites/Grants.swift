@@ -26,7 +26,7 @@ package struct Grants: Codable, Equatable {
     else {
       throw Failure(
         description: "\(file) is not what byzsgd has written there, and may have come with the proposal; delete it, "
-          + "and pass your grants to \(executableName) keys --site")
+          + "and pass your grants to \(executableName) accept")
     }
     self = stored
   }

@@ -2,8 +2,9 @@ import ByzCrypto
 import ByzProtocol
 import ByzSystem
 import ByzText
+import ByzTopology
 
-/// The public keys of one site's nodes, as that site sends them to the others:
+/// The public keys of the nodes of one site or host, as it sends them to the proposer:
 ///
 /// ```
 /// byzsgd public keys of beta
@@ -11,10 +12,9 @@ import ByzText
 /// worker-1 ed25519-...
 /// ```
 ///
-/// Such files may be concatenated, so that one site can pass all of them on.
-///
-/// Anyone can write such a file in any site's name. Only a comparison of `Terms` shows that it is genuine.
-struct PublicKeyFile: Equatable {
+/// Anyone can write such a file in any site's name. Only the call in which sites compare a proposal's fingerprint shows
+/// that it is genuine.
+package struct PublicKeyFile: Equatable {
   let site: String
   var keys: [NodeID: PublicKey]
 
@@ -25,38 +25,67 @@ struct PublicKeyFile: Equatable {
 }
 
 extension PublicKeyFile {
-  static func parts(ofFileAt path: String) throws(Failure) -> [PublicKeyFile] {
+  init(at path: String) throws(Failure) {
     let text: String
     do {
       text = String(decoding: try readNamedFile(path, atMost: Self.maxBytes), as: UTF8.self)
     } catch {
       throw Failure(description: "cannot read \(path.sanitized): \(error)")
     }
-    return try parts(of: text, name: path.sanitized)
+    try self.init(text: text, name: path.sanitized)
   }
 
   /// - Parameter name: the file's name, for errors.
-  static func parts(of text: String, name: String) throws(Failure) -> [PublicKeyFile] {
+  init(text: String, name: String) throws(Failure) {
     let lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
-    guard text.hasPrefix(heading) else {
+    guard text.hasPrefix(Self.heading) else {
       throw Failure(
-        description:
-          "\(name):1: expected '\(Self.heading)SITE'; ask for the file that \(executableName) keys --site writes")
+        description: "\(name):1: expected '\(Self.heading)SITE'; ask for the file that \(executableName) accept writes")
     }
-    var parts: [PublicKeyFile] = []
-    for (number, line) in zip(1..., lines) where !line.isEmpty {
-      if line.hasPrefix(heading) {
-        parts.append(PublicKeyFile(site: String(line.dropFirst(heading.count)), keys: [:]))
-        continue
-      }
+    self.init(site: String(lines[0].dropFirst(Self.heading.count)), keys: [:])
+    for (number, line) in zip(2..., lines.dropFirst()) where !line.isEmpty {
       let words = line.split(separator: " ")
       guard words.count == 2, let node = NodeID(words[0]), let key = PublicKey(String(words[1])) else {
         throw Failure(description: "\(name):\(number): expected a node and its public key, and nothing else")
       }
-      guard parts[parts.count - 1].keys.updateValue(key, forKey: node) == nil else {
+      guard keys.updateValue(key, forKey: node) == nil else {
         throw Failure(description: "\(name):\(number): this is a second key for \(node), and a node has only one")
       }
     }
-    return parts
+  }
+
+  /// Adds the keys in `files` to the topology at `path`. It replaces none, and writes nothing unless all are acceptable.
+  package static func add(_ files: [String], toTopologyAt path: String) throws {
+    let draft = try TopologyDraft(file: path)
+    var known = draft.topology.nodes.compactMapValues(\.publicKey).mapValues { (key: $0, source: path) }
+    var added: [NodeID: PublicKey] = [:]
+    for (name, file) in try files.map({ ($0.sanitized, try PublicKeyFile(at: $0)) }) {
+      try file.checkNodes(in: draft, named: name)
+      for (node, key) in file.keys.sorted(by: { $0.key < $1.key }) where known[node]?.key != key {
+        if let other = known[node] {
+          throw Failure(
+            description: "\(name) and \(other.source) have different keys for \(node); ask \(file.site.shown()) which "
+              + "one it has now, and remove the other")
+        }
+        if let (owner, other) = known.first(where: { $0.value.key.linkKey == key.linkKey }) {
+          throw Failure(
+            description: "\(name): the key of \(node) is that of \(owner) in \(other.source); each node needs its own")
+        }
+        known[node] = (key, name)
+        added[node] = key
+      }
+    }
+    if !added.isEmpty { try editFile(at: path, from: draft.text, to: draft.inserting(added)) }
+  }
+
+  private func checkNodes(in draft: TopologyDraft, named name: String) throws(Failure) {
+    let expected = (try? draft.topology.nodes(ofSite: site)) ?? []
+    guard expected.isEmpty || Set(expected) != Set(keys.keys) else { return }
+    func list(_ nodes: [NodeID]) -> String {
+      nodes.isEmpty ? "no node" : nodes.map(\.description).joined(separator: ", ").sanitized
+    }
+    throw Failure(
+      description: "\(name) has keys for \(list(keys.keys.sorted())), but in \(draft.path), the site "
+        + "\(site.shown()) has \(list(expected)); its sender has another topology, or claims nodes of others")
   }
 }

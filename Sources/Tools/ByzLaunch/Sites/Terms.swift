@@ -8,7 +8,7 @@ import ByzText
 import ByzTopology
 import Foundation
 
-/// All that sites agree on before a run, and the one value with which they compare it.
+/// All that sites agree on before a run. Their nodes compare its hash in every message, and certificates cover it.
 ///
 /// The topology's digest has only what nodes need to understand each other. A partner could keep it equal, and still
 /// give one site another program, other arguments or timeouts, or another initial model.
@@ -18,7 +18,6 @@ package struct Terms {
   /// The copy whose hashes are among the lines; nil for saved terms, and for a run without Python files.
   package let program: SealedProgram?
 
-  private static let initialModelPrefix = "initial model "
   static let fileName = NodeFile.terms.name
 
   /// Seals the program, and reads the initial model. Nothing is executed.
@@ -26,21 +25,18 @@ package struct Terms {
   /// - Parameters:
   ///   - topology: with the Python files that may run here. Other files might be secret.
   ///   - path: its file, for errors.
-  ///   - saved: terms that supply the hash of the initial model if this host lacks its file. Not every node needs it.
   /// - Throws: if sites that distrust each other must not run `topology`, or a file cannot be read.
-  package init(of topology: Topology, at path: String, completedBy saved: Terms? = nil) throws {
+  package init(of topology: Topology, at path: String) throws {
     try Self.checkUseBySites(of: topology, at: path)
     guard topology.security == .curve else {
       throw Failure(
-        description: "\(path): links are not protected, so anyone could act in any site's name; remove security: none "
-          + "if it is there, and exchange keys with \(executableName) keys --site")
+        description: "\(path): links are not protected, so anyone could act in any site's name; use the topology "
+          + "that \(executableName) accept has written")
     }
-    let initial: [String]
-    if let saved, let model = topology.initialModel, access(model, F_OK) != 0 {
-      initial = saved.lines.filter { $0.hasPrefix(Self.initialModelPrefix) }
-    } else {
-      initial = try InitialModel(of: topology).hash().map { [Self.initialModelPrefix + $0] } ?? []
-    }
+    // Not every node needs the initial model, so its name also tells its hash.
+    let absent = topology.initialModel.flatMap { access($0, F_OK) == 0 ? nil : $0 }
+    let named = absent?.firstMatch(of: /\/initial-([0-9a-f]{64})\.safetensors$/).map { String($0.1) }
+    let initial = try (named ?? InitialModel(of: topology).hash()).map { ["initial model \($0)"] } ?? []
     program = try topology.code().isEmpty ? nil : SealedProgram(of: topology.code(), in: topology, at: path)
     lines = topology.termLines + (program?.lines ?? []) + initial
   }
@@ -59,6 +55,9 @@ package struct Terms {
     }
   }
 
+  /// The name that a site gives the initial model with this SHA-256.
+  static func name(ofInitialModel hash: String) -> String { "initial-\(hash).safetensors" }
+
   package static func file(in directory: String) -> String { "\(directory)/\(fileName)" }
 
   package func save(in directory: String) throws {
@@ -68,58 +67,40 @@ package struct Terms {
   private var text: String { lines.map { "\($0)\n" }.joined() }
 
   /// The SHA-256 of the terms, in groups for reading aloud.
-  ///
-  /// It is not shortened: a partner chooses the keys that it sends to each site, so it can search for a collision.
-  package var value: String { Self.value(of: text) }
+  package var value: String { Self.grouped(hash.hexadecimal) }
 
   package var hash: [UInt8] { sha256(of: text) }
 
-  /// A second value, of the servers' addresses. With a wrong one, a proposer could cut a site off from honest servers.
-  /// They are no terms, since a site that uses a tunnel has addresses of its own.
-  package static func addressValue(of topology: Topology) -> String {
-    let lines = topology.quorums.serverIDs.map { "\($0) \((topology.nodes[$0]?.address ?? "").debugDescription)\n" }
-    return value(of: lines.joined())
-  }
-
-  private static func value(of text: String) -> String {
-    let hash = sha256(of: text)
-    return stride(from: 0, to: hash.count, by: 4).map { Array(hash[$0..<$0 + 4]).hexadecimal }.joined(separator: " ")
-  }
-
-  /// Some lines that only `previous` or only these terms have, for a terminal.
-  package func changes(since previous: Terms) -> [String] {
-    let removed = Set(previous.lines).subtracting(lines).sorted().prefix(5)
-    let added = Set(lines).subtracting(previous.lines).sorted().prefix(5)
-    return removed.map { "before: \($0.sanitized)" } + added.map { "now: \($0.sanitized)" }
+  /// Hexadecimal `digits` in groups of eight.
+  package static func grouped(_ digits: String) -> String {
+    stride(from: 0, to: digits.count, by: 8).map { digits.dropFirst($0).prefix(8) }.joined(separator: " ")
   }
 
   /// Checks the terms before a site's nodes start.
   ///
   /// - Parameters:
   ///   - run: the directory of a run that continues.
-  ///   - advice: what else the user has to do after a comparison, as a sentence without its full stop.
-  /// - Throws: unless `byzsgd keys` has shown these terms last for `keys`, or `run` was started here with them.
-  package func admit(to site: String, by keys: KeyDirectory, continuing run: String? = nil, advice: String? = nil)
-    throws(Failure)
-  {
-    if run.flatMap({ OwnRun.saved(for: $0) })?.terms == value { return }
+  ///   - advice: what else the user has to do after accepting a proposal, as a sentence without its full stop.
+  /// - Throws: unless these are the terms that were accepted last with `keys`, or `run` was started here with them.
+  package func admit(by keys: KeyDirectory, continuing run: String? = nil, advice: String? = nil) throws(Failure) {
+    let started = run.flatMap { OwnRun.saved(for: $0) }?.terms
+    if started == value { return }
     let steps =
-      "run \(executableName) keys TOPOLOGY --site \(site.shellQuoted.sanitized), "
-      + "and compare its value with every other site"
-      + (advice.map { ". \($0)" } ?? "")
-    guard let shown = try Terms(savedIn: keys.path) else {
+      "\(executableName) accept \(Membership.acceptedFile) restores what you accepted last, and any change needs a new "
+      + "proposal" + (advice.map { ". \($0)" } ?? "")
+    guard let accepted = try Terms(savedIn: keys.path) else {
       throw Failure(description: "\(Self.file(in: keys.path)) is missing; \(steps)")
     }
-    guard shown.value == value else {
-      throw Failure(
-        description: "the terms are not those whose value \(executableName) keys has shown:\n"
-          + changes(since: shown).map { "  \($0)\n" }.joined()
-          + "If all sites want this change, make it in your own files, \(steps)")
+    guard accepted.value == value else {
+      // The files of an earlier run differ from its own terms, rather than from those of the latest.
+      let nodes = run.map { RunDirectory(path: $0) }.map { $0.presentNodes.map($0.nodeDirectory) } ?? []
+      let ofRun = nodes.lazy.compactMap { try? Terms(savedIn: $0) }.first { $0.value == started }
+      let changes = changedLines(from: (ofRun ?? accepted).lines, to: lines).map { "  \($0.sanitized(atMost: .max))\n" }
+      throw Failure(description: "the terms are not those that you have accepted:\n\(changes.joined())\(steps)")
     }
-    // An archive with a corrected proposal can replace this file together with the topology.
+    // An archive from a partner can replace this file together with the topology.
     if let record = OwnKeys.saved(for: keys.path), record.terms != value {
-      throw Failure(
-        description: "\(Self.file(in: keys.path)) is not the file that \(executableName) keys wrote there; \(steps)")
+      throw Failure(description: "\(Self.file(in: keys.path)) is not the file that byzsgd wrote there; \(steps)")
     }
   }
 

@@ -71,9 +71,13 @@ package struct RunStatus: Encodable {
     let open = IncidentGroup.groups(of: diagnosis.openIncidents).map { $0.sentence(isLive: run.summary == nil) }
     let code = run.topology.code().isEmpty ? "" : " --code PROGRAM"
     let resumption =
-      hasLauncher
-      ? "to continue: \(executableName) resume \(RunDirectory.shown(run.directory.path).shellQuoted)\(code)"
-      : "to continue: repeat each node's command \(executableName) node, with --resume"
+      if run.directory.site != nil {
+        RunDirectory.howToResumeSite
+      } else if hasLauncher {
+        "to continue: \(executableName) resume \(RunDirectory.shown(run.directory.path).shellQuoted)\(code)"
+      } else {
+        "to continue: repeat each node's command \(executableName) node, with --resume"
+      }
     let canResume =
       !states.isEmpty && states.allSatisfy(\.hasEnded) && step < steps && run.summary?.outcome != .diverged
     let holdUp = links?.holdUp ?? (open.isEmpty ? diagnosis.holdUp : nil)

@@ -36,7 +36,9 @@ package struct TopologyReport {
   }
 
   /// How many faulty nodes and sites the run tolerates, and the settings that protect it.
-  package var protection: String { [tolerance, sites, briefTraining].compactMap(\.self).joined(separator: "\n\n") }
+  package var protection: String {
+    [tolerance, sites, briefTraining, topology.isDescribed ? costs : nil].compactMap(\.self).joined(separator: "\n\n")
+  }
 
   /// What to do if the topology does not describe its program's model.
   package static func howToDescribe(_ topology: Topology, at path: String) -> String {
@@ -63,10 +65,10 @@ package struct TopologyReport {
     guard keyless == 0 else {
       return
         "digest: not known: \(keyless == 1 ? "a node lacks" : "\(keyless) nodes lack") a public key, which each site "
-        + "makes with \(executableName) keys --site"
+        + "makes with \(executableName) accept"
     }
     let advice =
-      "\n  sites that distrust each other compare the value of \(executableName) keys --site, which covers more"
+      "\n  sites that distrust each other compare the fingerprint of \(executableName) propose, which covers more"
     return """
       digest: \(topology.digestText)
         covers all that nodes must agree on, but not the contents of data files\(sites == nil ? "" : advice)

@@ -11,7 +11,7 @@ package struct NeuralNetwork: Hashable, Sendable {
   /// The data set.
   package let dataset: NamedDataset
   /// The absolute path of the data directory. Nodes can have their own.
-  package let dataPath: String
+  package var dataPath: String
   /// How the training examples are divided among workers.
   package let partition: DataPartition
   /// The part of each share that its worker validates on and does not train on, from 0 to below 1.
