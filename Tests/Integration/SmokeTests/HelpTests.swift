@@ -25,6 +25,7 @@ import Testing
     let groups = [
       "PREPARATION SUBCOMMANDS:": ["try", "init", "describe", "check"],
       "TRAINING SUBCOMMANDS:": ["launch", "status", "inject", "resume", "follow"],
+      "CONSORTIUM SUBCOMMANDS:": ["propose", "accept"],
       "RESULT SUBCOMMANDS:": ["report", "evaluate", "export", "verify"],
       "DEPLOYMENT SUBCOMMANDS:": ["keys", "ledger", "node", "manifests", "collect"],
       "STUDY SUBCOMMANDS:": ["simulate", "faults", "attack", "sweep"],
@@ -34,7 +35,6 @@ import Testing
 
   @Test(arguments: [
     ("--fault", "TOPOLOGY AND FAULTS"), ("--run-directory", "OUTPUT"), ("--over", "SEVERAL HOSTS"),
-    ("--site", "ONE SITE OF SEVERAL"),
   ])
   func optionsOfLaunchAreGrouped(option: String, heading: String) throws {
     let sections = try Program.run("launch", "--help").output.components(separatedBy: "\n\n")

@@ -83,7 +83,7 @@ import Testing
   }
 
   @Test(arguments: [
-    (["--site", "gamma"], "--site gamma: no node has this site or host; there are: alpha, beta"),
+    (["--site", "gamma"], "no node has the site or host 'gamma'; there are: alpha, beta"),
     ([], "server-0 reads its data from /srv/data, which a pod does not have; pass --data-claim"),
     (["--data-claim", "a", "--data-claim", "b"], "--data-claim 'b': a node can have only one claim"),
     (["--data", "/d", "--memory", "100Mi"], "--memory 100Mi: worker-0 needs at least"),

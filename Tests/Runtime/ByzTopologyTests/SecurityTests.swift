@@ -45,7 +45,7 @@ import Testing
     #expect(
       Examples.problems(text(at: host, keyless: none)) == [
         "mnist.yaml:5: servers.nodes.0.address: 'tcp://\(host):7000' can be reached from other hosts, where anyone "
-          + "could impersonate the nodes: make keys with byzsgd keys (add --site if others take part), or set "
+          + "could impersonate the nodes: make keys with byzsgd keys (or propose, if others take part), or set "
           + "security: none"
       ])
   }
@@ -80,7 +80,7 @@ import Testing
     #expect(
       Examples.problems(text(keyless: [2])) == [
         "mnist.yaml:1: security: worker-0 has no public_key: list every node under nodes, and make keys with byzsgd "
-          + "keys (add --site if others take part), or set security: none"
+          + "keys (or propose, if others take part), or set security: none"
       ])
     let all = Examples.problems(text(at: "127.0.0.1", keyless: none, security: "security: curve"))
     #expect(all.count == 1 && all[0].hasPrefix("mnist.yaml:2: security: server-0 and 3 more nodes have no public_key:"))
