@@ -6,33 +6,10 @@ import Testing
 
 /// A site's nodes have completed their run.
 @Suite(.slow) struct EndedRunTermsTests {
-  private let root = TemporaryDirectory()
-  private var topology: String { root["topology.yaml"] }
+  private let sites = Sites()
 
-  private func start(_ arguments: String...) throws -> Running {
-    try Running(arguments + [topology, "--run-directory", root["run"]])
-  }
-
-  private func writeTopology(model: String, servers: Int) throws {
-    try root.makeDirectory("data")
-    let entries = (0..<servers).map { "{id: server-\($0), site: beta, address: 'ipc://\(root.path)/\($0)'}" }
-    try root.write(
-      """
-      model: \(model)
-      data: {path: data}
-      training: {steps: 2}
-      servers: {nodes: [\(entries.joined(separator: ", "))]}
-      workers: {nodes: [{id: worker-0, site: beta}]}
-      """, to: "topology.yaml")
-  }
-
-  private func showTerms() throws {
-    let keys = try Program.run("keys", topology, "--site", "beta")
-    try #require(keys.status == 0, "\(keys.errors)")
-  }
-
-  @Test func aRunKeepsItsTermsForRestartsAndForItsModel() throws {
-    try root.write(
+  init() throws {
+    try sites.root.write(
       """
       import byzsgd, numpy as np
       for task in byzsgd.tasks({"w": np.ones(1)}):
@@ -41,30 +18,53 @@ import Testing
               if task.validates:
                   task.validated(1)
           task.answer(1)
-      """, to: "program/model.py")
-    try writeTopology(model: "{python: program/model.py}", servers: 1)
-    _ = try Program.run("describe", topology)
-    try showTerms()
-    for node in try [start("node", "server-0"), start("node", "worker-0")] {
-      let result = try node.wait()
-      try #require(result.status == 0, "\(result.errors)")
-    }
+      """, to: "proposer/program/model.py")
+    let servers = (0..<4).map { "{id: server-\($0), site: beta, address: '\(sites.address($0))'}" }
+    try sites.root.write(
+      """
+      model: {python: program/model.py}
+      data: {path: data}
+      training: {steps: 2}
+      servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
+      workers: {nodes: [{id: worker-0, site: beta}]}
+      """, to: "proposer/topology.yaml")
+    try sites.root.makeDirectory("beta/data")
+    try sites.agree(on: "first", among: ["beta"], choosing: ["--data", "worker-0=data"])
+  }
 
-    let added = try root.write("pass\n", to: "program/added.py")
-    let evaluate = ["evaluate", root["run"], root["program/model.py"]]
-    let export = ["export", root["run"], root["model.safetensors"], root["program/model.py"]]
-    for command in [evaluate + ["--topology", topology, "--site", "beta"], evaluate, export] {
-      let refused = try Running(command).wait()
+  private func start(_ command: String) throws -> Running {
+    try sites.start(at: "beta", command.components(separatedBy: " "))
+  }
+
+  @Test func aRunKeepsItsTermsAndItsProgramAfterTheNextProposal() throws {
+    let names = ["server-0", "server-1", "server-2", "server-3", "worker-0"]
+    let nodes = try names.map { try start("node \($0) topology.yaml --run-directory run") }
+    for node in nodes { try node.succeed() }
+
+    let added = try sites.root.write("pass\n", to: "beta/program-1/added.py")
+    let commands = [
+      "evaluate run --topology topology.yaml --site beta", "evaluate run",
+      "export run model.safetensors program-1/model.py",
+    ]
+    for command in commands {
+      let refused = try start(command).wait()
       #expect(refused.status == 64)
-      #expect(refused.errors.contains("now: file \"added.py\""), "\(refused)")
+      #expect(refused.errors.contains("+ file \"added.py\""), "\(refused)")
     }
-    #expect(try Running(evaluate + ["--keys", root["nowhere"]]).wait().errors.contains("has no key of your site"))
-
-    // The site compares the terms of its next run.
-    try showTerms()
+    #expect(try start("evaluate run --keys nowhere").wait().errors.contains("has no key of your site"))
     unlink(added)
-    #expect(try start("node", "worker-0", "--resume").wait().status == 0)
-    #expect(try start("node", "worker-0").wait().errors.contains("the terms are not those"))
-    #expect(try Running(evaluate).wait().status == 0)
+
+    try FileManager.default.copyItem(atPath: sites.root["beta/topology.yaml"], toPath: sites.root["beta/first.yaml"])
+    try sites.root.write("pass\n", to: "proposer/program/added.py")
+    try sites.propose("second")
+    #expect(try sites.accept("second", at: "beta").succeed().output.contains("the proposal runs on this host"))
+
+    let restart = "node worker-0 first.yaml --run-directory run"
+    try start("\(restart) --resume").succeed()
+    #expect(try start(restart).wait().errors.contains("the terms are not those"))
+    try start("evaluate run").succeed()
+    try start("export run model.safetensors").succeed()
+    try start("verify model.safetensors run/topology.yaml --program program-1").succeed()
+    #expect(try start("verify model.safetensors run/topology.yaml --program program-2").wait().status == 1)
   }
 }

@@ -6,115 +6,136 @@ import Testing
 
 @testable import CommandSupport
 
-/// `launch --site` at sites that each have their own directory. beta has only a worker, and gamma is hostile.
+/// `accept --launch` at sites that each have their own directory.
 @Suite(.slow) struct SiteLaunchTests {
-  private let root = TemporaryDirectory()
-  private let sites = ["alpha", "beta", "gamma"]
+  private let sites = Sites()
 
-  init() throws {
-    let servers = (0..<5).map {
-      "{id: server-\($0), site: \($0 < 4 ? "alpha" : "gamma"), address: 'ipc://\(root.path)/\($0)'}"
+  private func files(at site: String, of run: String = "first") -> RunFiles {
+    RunFiles(path: sites.root["\(site)/runs/\(run)"])
+  }
+
+  private func launch(_ name: String, at hosts: [String], _ options: String...) throws -> [Running] {
+    try hosts.map { try sites.accept(name, at: $0, ["--launch"] + options) }
+  }
+
+  /// Ends what a failed test would leave behind.
+  private func end(_ programs: [Running]) {
+    for program in programs where program.process.isRunning { program.process.terminate() }
+  }
+
+  /// beta has only a worker. The run tolerates the loss of gamma, which gets another proposal at first.
+  @Test func sitesStartWithoutAPartnerOnlyOnRequestAndThenGoOnToTheNextRun() throws {
+    let honest = ["alpha", "beta"]
+    let all = honest + ["gamma"]
+    let servers = ["alpha", "alpha", "alpha", "gamma"].enumerated().map {
+      "{id: server-\($0), site: \($1), address: '\(sites.address($0))'}"
     }
-    let workers = (["alpha"] + sites).enumerated().map { "{id: worker-\($0), site: \($1)}" }
-    for site in sites {
-      try root.write(
-        """
-        model: {analytic: quadratic}
-        training: {steps: 5}
-        run_id: joint
-        quorum: {linger_ms: 500, start_grace_ms: 300}
-        servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
-        workers: {byzantine: 1, nodes: [\(workers.joined(separator: ", "))]}
-        """, to: "\(site)/topology.yaml")
-      _ = try succeed(Program.run("keys", topology(site), "--site", site))
+    let workers = (["alpha"] + all).enumerated().map { "{id: worker-\($0), site: \($1)}" }
+    try sites.root.write(
+      """
+      model: {analytic: quadratic}
+      training: {steps: 2}
+      quorum: {start_grace_ms: 300}
+      servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
+      workers: {byzantine: 1, nodes: [\(workers.joined(separator: ", "))]}
+      """, to: "proposer/topology.yaml")
+    try sites.exchangeKeys(for: "first", with: all)
+    try sites.propose("other")
+
+    // gamma's nodes ignore that they should wait. Their messages have the hash of other terms, and are dropped.
+    try sites.accept("other", at: "gamma", ["--compared"]).succeed()
+    let strangers = try ["server-3", "worker-3"].map {
+      try sites.start(at: "gamma", ["node", $0, "topology.yaml", "--run-directory", "run", "--quiet"])
     }
-    let files = sites.map { "\(root.path)/\($0)/\($0).pub" }
-    for site in sites { _ = try succeed(Running(["keys", topology(site), "--import"] + files).wait()) }
-  }
-
-  private func succeed(_ result: Program.Result) throws -> String {
-    try #require(result.status == 0, "\(result.errors)\(result.output)")
-    return result.output
-  }
-
-  private func topology(_ site: String) -> String { "\(root.path)/\(site)/topology.yaml" }
-
-  private func run(_ site: String) -> String { "\(root.path)/\(site)/run" }
-
-  private func launch(_ site: String, _ more: String...) throws -> Running {
-    try Running(["launch", topology(site), "--site", site, "--run-directory", run(site)] + more)
-  }
-
-  private func edit(_ site: String, _ old: String, _ new: String) throws {
-    let text = try String(contentsOfFile: topology(site), encoding: .utf8)
-    try root.write(text.replacing(old, with: new), to: "\(site)/topology.yaml")
-  }
-
-  @Test func aSiteLaunchesOnlyWhatItHasCompared() throws {
-    #expect(try launch("beta", "--set", "faults.worker-2=reversed").wait().errors.contains("worker-2 would attack"))
-    #expect(try launch("beta", "--set", "faults.beta=pause").wait().errors.contains("worker-2 would attack or fail"))
-    let foreign = try Program.run("launch", topology("beta"), "--site", "gamma")
-    #expect(foreign.errors.contains("your node server-4 has a public key whose secret key is not in"))
-    try edit("beta", "steps: 5", "steps: 5, aggregation: average")
-    let changed = try launch("beta").wait()
-    #expect(changed.status == 64)
-    #expect(changed.errors.contains("now: aggregation average"))
-    #expect(!FileManager.default.fileExists(atPath: run("beta")))
-    let manifests = try Program.run("manifests", topology("beta"), "--site", "beta", "--image", "byzsgd:1")
-    #expect(manifests.errors.contains("now: aggregation average"))
-    try FileManager.default.removeItem(atPath: "\(root.path)/beta/keys/terms.txt")
-    #expect(try launch("beta").wait().errors.contains("terms.txt is missing"))
-
-    let warning = "warning: aggregation average tolerates no Byzantine worker"
-    let shown = try Program.run("keys", topology("beta"), "--site", "beta")
-    #expect(shown.output.contains("with every other site: alpha, gamma."))
-    #expect(shown.errors.contains(warning))
-    #expect(shown.output.contains("worker-2: data none, proxy none"))
-    let quiet = try launch("beta", "--quiet")
-    #expect(quiet.waits(for: warning))
-    quiet.process.terminate()
-    _ = try quiet.wait()
-  }
-
-  @Test func honestSitesEndWithAModelIfAPartnerIgnoresTheTerms() throws {
-    let early = try launch("beta")
-    #expect(early.waits(for: "links are missing"))
-    early.process.interrupt()
-    #expect(try early.wait().status == 130)
-
-    #expect(early.seen.contains("\n  worker-2: data none, proxy none\n"))
-    #expect(early.seen.contains("warning: NOT tolerated if Byzantine: alpha;"))
-    #expect(try !FileManager.default.contentsOfDirectory(atPath: run("beta")).contains("keys"))
-    try FileManager.default.copyItem(atPath: run("beta"), toPath: root["received"])
-    #expect(try Program.run("resume", root["received"]).errors.contains("name their directory with --keys"))
-
-    // The hostile site frees its keys from the terms. Its messages then lack their hash, and are dropped.
-    unlink(root["gamma/keys/terms.txt"])
-    for name in ["gamma/keys/server-4.secret", "gamma/keys/worker-3.secret"] {
-      let key = try String(contentsOfFile: root[name], encoding: .utf8).prefix { $0 != "\n" }
-      truncate(root[name], key.utf8.count)
+    defer { end(strangers) }
+    let waiting = try launch("first", at: honest, "--compared", "--wait", "5")
+    for (site, launcher) in zip(honest, waiting) {
+      let result = try launcher.wait()
+      #expect(result.status == 1, "\(result)")
+      #expect(result.output.contains("no node has started"), "\(result)")
+      #expect(!FileManager.default.fileExists(atPath: files(at: site).path))
     }
-    let hostile = try ["server-4", "worker-3"].map {
-      try Running(["node", $0, topology("gamma"), "--run-directory", run("gamma"), "--quiet"])
-    }
-    defer { for node in hostile where node.process.isRunning { node.process.terminate() } }
-    let launchers = try [launch("alpha"), Running(["resume", run("beta")])]
+
+    let first = try launch("first", at: honest, "--without", "gamma")
+    defer { end(first) }
+    for launcher in first { try #require(launcher.waits(for: "still serving"), "\(launcher.seen)") }
+    #expect(first[1].seen.contains("\n  worker-2: data none, proxy none\n"))
+    #expect(first[1].seen.contains("warning: NOT tolerated if Byzantine: alpha;"))
+    end(strangers)
+    for node in strangers { _ = try node.wait() }
+
+    // The first launchers would wait ten minutes for gamma to fetch the model. Nobody needs another call.
+    try sites.propose("second")
+    let second = try launch("second", at: all)
+    defer { end(second) }
+    for launcher in second { try launcher.succeed() }
     var hashes: Set<Substring> = []
-    for (site, launcher) in zip(sites, launchers) {
-      #expect(try succeed(launcher.wait()).contains("the view of the site \(site)"))
-      let summary = try RunFiles(path: run(site)).summary()
-      #expect(summary.steps == 5)
-      #expect(summary.lost == [])
-      let exported = try succeed(Program.run("export", run(site), "\(root.path)/\(site)/model.safetensors"))
-      #expect(exported.contains("step 5"))
+    for (site, launcher) in zip(honest, first) {
+      #expect(try launcher.succeed().output.contains("the view of the site \(site)"))
+      #expect(try files(at: site).summary().lost.isEmpty)
+      let exported = try sites.start(at: site, ["export", "runs/first", "model.safetensors"]).succeed().output
+      #expect(exported.contains("step 2"))
       hashes.insert(try #require(exported.firstMatch(of: /model hash: (\w+)/)).1)
+      try sites.start(at: site, ["verify", "model.safetensors", "runs/first/topology.yaml"]).succeed()
     }
-    // Only the four honest servers have a final model, so both workers take the median of the same ones.
     #expect(hashes.count == 1)
-    #expect(try RunFiles(path: run("beta")).summary().workers.map(\.id) == ["worker-2"])
-    #expect(try FileManager.default.contentsOfDirectory(atPath: "\(run("beta"))/nodes") == ["worker-2"])
+    #expect(try files(at: "beta").summary().workers.map(\.id) == ["worker-2"])
+    #expect(try FileManager.default.contentsOfDirectory(atPath: "\(files(at: "beta").path)/nodes") == ["worker-2"])
+    #expect(!FileManager.default.fileExists(atPath: "\(files(at: "beta").path)/keys"))
 
-    try FileManager.default.removeItem(atPath: run("beta"))
-    #expect(try launch("beta").wait().errors.contains("worker-2 has already signed vectors of the run joint"))
+    #expect(try sites.run(at: "beta", "resume", "runs/second").errors.contains("accept accepted.proposal --launch"))
+    try FileManager.default.removeItem(atPath: files(at: "beta", of: "second").path)
+    let again = try sites.run(at: "beta", "accept", "accepted.proposal", "--launch", "--wait", "5")
+    #expect(again.errors.contains("worker-2 has already signed vectors of the run second"))
+  }
+
+  @Test func aRunSurvivesAPowerFailureAndContinuesWithANewMember() throws {
+    let founders = ["alpha", "beta"]
+    let topology = """
+      model: {analytic: quadratic}
+      training: {steps: 600}
+      servers: {nodes: [{id: server-0, site: alpha, address: '\(sites.address(0))'}]}
+      workers:
+        nodes:
+          - {id: worker-0, site: alpha}
+          - {id: worker-1, site: beta}
+
+      """
+    let path = try sites.root.write(topology, to: "proposer/topology.yaml")
+    try sites.exchangeKeys(for: "first", with: founders)
+    let killed = try launch("first", at: founders, "--compared")
+    defer { end(killed) }
+    try #require(killed[0].waits(for: "alpha: step "), "\(killed[0].seen)")
+    let alpha = files(at: "alpha")
+    let isTraining = eventually(in: alpha.nodeDirectory(of: "server-0")) {
+      alpha.log(of: "server-0").contains("completed step 1,")
+    }
+    try #require(isTraining)
+    for launcher in killed { kill(launcher.process.processIdentifier, SIGKILL) }
+    for launcher in killed { _ = try launcher.wait() }
+    for (site, node) in [("alpha", "server-0"), ("alpha", "worker-0"), ("beta", "worker-1")] {
+      let process = try #require(files(at: site).process(of: node))
+      let hasEnded = try waitForEnd(of: process)
+      try #require(hasEnded)
+    }
+
+    // Without an answer, and without a terminal.
+    let resumed = try founders.map { try sites.start(at: $0, ["accept", sites.file("first"), "--launch"]) }
+    defer { end(resumed) }
+    for launcher in resumed { #expect(try launcher.succeed().output.contains("restarted, finished")) }
+    #expect(try files(at: "beta").summary().steps == 600)
+
+    let keyed = try String(contentsOfFile: path, encoding: .utf8)
+    try sites.root.write(keyed + "    - {id: worker-2, site: gamma}\n", to: "proposer/topology.yaml")
+    let continuation = ["--continue", sites.file("first"), "--set", "training.steps=620"]
+    try sites.exchangeKeys(for: "more", with: ["gamma"], proposing: continuation)
+    let uncompared = try sites.accept("more", at: "alpha").wait()
+    #expect(uncompared.output.contains("WARNING: the members have changed since your last call:\n+ worker-2."))
+    #expect(uncompared.status == 64)
+    let continued = try launch("more", at: founders + ["gamma"], "--compared")
+    defer { end(continued) }
+    for launcher in continued { try launcher.succeed() }
+    #expect(alpha.log(of: "server-0").contains("resumed from its checkpoint of step 600"))
+    #expect(try files(at: "gamma").summary().steps == 620)
   }
 }
