@@ -9,7 +9,7 @@ struct FuzzTarget: Sendable {
 
   static let all = [
     codec, pieces, topology, grid, draft, idx, safetensors, key, source, metrics, events, summary, host, launch,
-    collection, python,
+    collection, python, proposal,
   ]
 }
 

@@ -74,9 +74,8 @@ extension FuzzTarget {
     }
     let text = String(decoding: input, as: UTF8.self)
     if let key = PublicKey(text) { try demand(key.description == text, "\(key) is read from '\(text)'") }
-    if let file = try? PublicKeyFile.parts(of: "byzsgd public keys of beta\nserver-0 \(text)", name: "beta.pub").first {
-      try demand(
-        (try? PublicKeyFile.parts(of: file.text, name: "beta.pub")) == [file], "the public keys change when written")
+    if let file = try? PublicKeyFile(text: "byzsgd public keys of beta\nserver-0 \(text)", name: "beta.pub") {
+      try demand((try? PublicKeyFile(text: file.text, name: "beta.pub")) == file, "the public keys change when written")
     }
   }
 }
