@@ -56,7 +56,7 @@ package struct KeyDirectory: Sendable {
     let path = file(of: name)
     let descriptor: OwnedDescriptor
     do { descriptor = try OwnedDescriptor(path, options: .nonBlocking) } catch {
-      let hint = "; run \(executableName) keys --node \(name), and send its public key to the others"
+      let hint = "; name its directory with --keys, or make it with \(executableName) keys or accept"
       throw KeyFailure(
         description: "cannot read the secret key \(path): \(error)\(error == .noSuchFileOrDirectory ? hint : "")")
     }

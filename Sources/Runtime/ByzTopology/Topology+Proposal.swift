@@ -61,9 +61,9 @@ extension Topology {
 
 extension NodePlacement {
   fileprivate var asProposed: NodePlacement {
-    // With a stated host, a site can replace the address by that of a tunnel, and still has the same terms.
+    // The site must not follow from the address, which a host may replace by that of a tunnel.
     var proposed = NodePlacement(
-      host: resolvedHost, address: address, publicKey: publicKey, site: site, workShare: workShare)
+      host: site == nil ? resolvedHost : host, address: address, publicKey: publicKey, site: site, workShare: workShare)
     proposed.program = program.withoutChoicesOfHosts
     return proposed
   }

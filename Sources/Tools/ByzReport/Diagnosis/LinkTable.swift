@@ -71,7 +71,7 @@ package struct LinkTable: Encodable, Equatable {
     let lines = zip(starts, ["link"] + rows.map(\.text)).map {
       $1.wrapped(to: width, after: $0.padded(to: indentation))
     }
-    let caveat = "This finds mistakes, but not forged keys: only comparing the terms by a call does."
+    let caveat = "This finds mistakes, but not forged keys: only the call on the fingerprint does."
     return (lines + [caveat.wrapped(to: width, after: "  ")]).flatMap { $0.split(separator: "\n").map(String.init) }
   }
 }
