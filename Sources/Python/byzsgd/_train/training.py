@@ -241,7 +241,7 @@ class Training:
             )
 
     def validate(self, network: Network, request: GradientRequest) -> dict[str, Any] | None:
-        # The time that it takes on hostile weights would be a leak. `launch --site` validates after the run.
+        # The time that it takes on hostile weights would be a leak. `evaluate` validates after the run.
         if request.privacy:
             return None
         # Loaded with the first gradient, so that errors appear at once.
