@@ -8,14 +8,15 @@ workers=(alpha ward lab delta)
 laptop=proxy
 declare -A names=([alpha]=alpha [cloud]=beta/cloud [ward]=beta/ward [rack]=gamma/rack [lab]=gamma/lab [delta]=delta)
 password=pass-$RANDOM$RANDOM
+guide=$root/Documentation/hosts/organisations.md
+steps=80
 
 make_hospitals() {
   local host
   make_network
-  mkdir "$work/bin" "$work/mail"
-  ln -s "$program" "$work/bin/byzsgd"
+  mkdir "$work/mail"
+  install_program --set training.steps=$steps
   ln -s /usr/bin/python3 "$work/bin"
-  PATH=$work/bin:$PATH
   export BYZSGD_PYTHON=${BYZSGD_PYTHON:-/usr/bin/python3}
   unset XDG_STATE_HOME
   for host in ward lab; do close_firewall "$host"; done
@@ -38,7 +39,7 @@ table inet firewall {
 }
 END
   print_hosts_file | grep --extended-regexp ' (localhost|proxy)$' >"/etc/netns/$(namespace "$1")/hosts"
-  echo "$password" >"$(home "$1")/password"
+  echo "https_proxy=http://${names[$1]%/*}:$password@proxy:3128" >"$(home "$1")/proxy.env"
 }
 
 configure_proxy() {
@@ -72,12 +73,15 @@ start_proxy() {
   wait_until 60 "the proxy listens" on ward bash -c 'exec 2>/dev/null 3<>/dev/tcp/proxy/3128'
 }
 
-# print_guide: the guide, with a line for each host that types a command.
+# print_guide: the guide, with a line for each host that types a command. Hosts launch at the same time, so they do
+# that in the background, and then wait.
 print_guide() {
   awk -v all="${hosts[*]}" -v workers="${workers[*]}" '
-    !/^(all|workers)\$ / { print; next }
+    !/^(all|workers|[a-z]+,[a-z,]+)\$ / { print; next }
     {
-      count = split($1 == "all$" ? all : workers, names)
-      for (i = 1; i <= count; i++) print names[i] substr($0, length($1))
-    }' "$root/Documentation/hosts/organisations.md"
+      count = split($1 == "all$" ? all : $1 == "workers$" ? workers : substr($1, 1, length($1) - 1), names, /[ ,]/)
+      launches = $NF == "--launch"
+      for (i = 1; i <= count; i++) print names[i] substr($0, length($1)) (launches ? " &" : "")
+      for (i = 1; launches && i <= count; i++) print names[i] "$ wait"
+    }' "$guide"
 }

@@ -105,6 +105,23 @@ exec_on() {
     unshare --uts sh -c 'hostname "$0" && exec "$@"' "$host" "$@"
 }
 
+# install_program [OPTION]...: puts `byzsgd` into $work/bin, and that into the PATH. It adds the options to `propose`.
+# `accept` gets a terminal on which "yes" is typed, unless it prints JSON.
+install_program() {
+  mkdir "$work/bin"
+  cat >"$work/bin/byzsgd" <<END
+#!/usr/bin/env bash
+case "\$*" in
+  propose\ *) set -- "\$@" ${*@Q} ;;
+  accept\ *--json*) ;;
+  accept\ *) SHELL=\$BASH exec script --quiet --return --command "exec '${program:?}' \${*@Q}" /dev/null <<<yes ;;
+esac
+exec "$program" "\$@"
+END
+  chmod +x "$work/bin/byzsgd"
+  PATH=$work/bin:$PATH
+}
+
 # Disconnects a host from the switch, and reconnects it. Its addresses and routes stay.
 unplug() { ip -n "$(namespace switch)" link set "$1" down; }
 plug_in() { ip -n "$(namespace switch)" link set "$1" up; }
