@@ -12,6 +12,9 @@ from pathlib import Path
 import flwr
 import numpy as np
 
+sys.path.append(str(Path(__file__).parents[1] / "python"))
+from proposals import exchange_keys  # noqa: E402
+
 HERE = Path(__file__).parent
 VERSION = tuple(map(int, flwr.__version__.split(".")[:2]))
 
@@ -44,7 +47,7 @@ class Project:
             command, cwd=self.path, env=environment, stdout=subprocess.PIPE, stderr=errors, text=True
         )
         result.stderr = result.stderr or ""
-        logs = "".join(path.read_text()[-1500:] for path in self.path.glob("run/nodes/*/log.txt"))
+        logs = "".join(path.read_text()[-1500:] for path in self.path.glob("**/run/nodes/*/log.txt"))
         assert result.returncode == status, result.stdout[-3000:] + result.stderr[-3000:] + logs
         if arguments[0] == "manifests":
             return result.stderr + result.stdout
@@ -69,15 +72,23 @@ class Project:
     def run(self, command, *options, directory="run", status=0):
         return self.byzsgd(command, "run.yaml", "--run-directory", directory, *options, status=status)
 
+    def accept(self, *options):
+        """Proposes `run.yaml`, and accepts it as the site alpha. Its run directory is `runs/run`."""
+        (self.path / "data").mkdir()
+        self.byzsgd("describe", "run.yaml", "--code", "app")
+        proposal = self.path / "run.proposal"
+        command = exchange_keys(lambda command: self.byzsgd(*command.split()), "run.yaml --code app", proposal, "alpha")
+        return self.byzsgd(*command.split(), *options)
+
     def output(self, worker=0, directory="run"):
         return self.path / directory / f"nodes/worker-{worker}/output"
 
-    def model(self, worker=0):
-        return dict(np.load(self.output(worker) / "final.npz"))
+    def model(self, worker=0, directory="run"):
+        return dict(np.load(self.output(worker, directory) / "final.npz"))
 
-    def rounds(self, worker=0):
+    def rounds(self, worker=0, directory="run"):
         """The rounds that `context.state` remembers at the end."""
-        return json.loads((self.output(worker) / "rounds.json").read_text())
+        return json.loads((self.output(worker, directory) / "rounds.json").read_text())
 
     def summary(self):
         return json.loads((self.path / "run/summary.json").read_text())

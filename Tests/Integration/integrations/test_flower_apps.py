@@ -324,41 +324,39 @@ def test_attacks_are_compared_by_the_workers_evaluations(project):
     assert "average under reversed:scale=10: accuracy 0.1" in printed
 
 
-def agree_on_terms(project, library="sklearn"):
-    """Prepares a run of the site alpha alone."""
+def agree_on_terms(project, *options, library="sklearn"):
+    """Prepares a run of the site alpha alone, and returns what `accept` prints."""
     nodes = f"""
 data: {{path: data}}
 training: {{steps: 3}}
 servers: {{byzantine: 0, nodes: [{{id: server-0, site: alpha, address: "tcp://127.0.0.1:{free_port()}"}}]}}
 workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
 """
-    (project.path / "data").mkdir()
     project.write(nodes, model=PARTITIONED, library=library)
-    project.byzsgd("describe", "run.yaml")
-    project.byzsgd("keys", "run.yaml", "--site", "alpha")
+    return project.accept(*options)
 
 
 def test_a_site_compares_the_apps_files_and_judges_the_model(project):
-    agree_on_terms(project, library="arrays")
-    assert "after 2 steps alone" in project.byzsgd("try", "run.yaml", "--site", "alpha", "--set", "training.steps=2")
+    assert "after 3 steps alone" in agree_on_terms(project, library="arrays")
+    node = "node", "worker-0", "topology.yaml", "--run-directory", "refused"
     # No import statement names this module.
-    module = project.path / "app/trial/with_sklearn.py"
+    module = project.path / "program-1/trial/with_sklearn.py"
     source = module.read_text()
+    module.chmod(0o644)
     module.write_text(f"{source}# changed\n")
-    assert 'now: file "trial/with_sklearn.py"' in project.run("launch", "--site", "alpha", status=64)
+    assert '+ file "trial/with_sklearn.py"' in project.byzsgd(*node, status=64)
     module.write_text(source)
-    changed = "--set", "model.run_config.rounds=4"
-    assert "rounds=4" in project.run("launch", "--site", "alpha", *changed, status=64)
-    project.run("launch", "--site", "alpha")
-    assert "training alone" in project.byzsgd("evaluate", "run", "app", "--compare-alone")
-    project.byzsgd("evaluate", "run", "--recorded", "--require", "accuracy>=0.8")
-    assert project.rounds() == [1, 2, 3]
+    assert "rounds=4" in project.byzsgd(*node, "--set", "model.run_config.rounds=4", status=64)
+    project.byzsgd("accept", "run.proposal", "--launch")
+    assert "training alone" in project.byzsgd("evaluate", "runs/run", "--compare-alone")
+    project.byzsgd("evaluate", "runs/run", "--recorded", "--require", "accuracy>=0.8")
+    assert project.rounds(directory="runs/run") == [1, 2, 3]
 
 
 def test_nodes_find_the_app_and_its_terms_in_the_volume_of_a_pod(project):
-    agree_on_terms(project)
+    agree_on_terms(project, "--no-trial")
     options = "--image", "any", "--no-sandbox", "--data", project.path / "data"
-    printed = project.byzsgd("manifests", "run.yaml", "--site", "alpha", *options)
+    printed = project.byzsgd("manifests", "topology.yaml", "--site", "alpha", *options)
     objects = {each["kind"]: each for each in yaml.safe_load_all(printed[printed.index("---\n") :])}
     texts = {key: base64.b64decode(data).decode() for key, data in objects["ConfigMap"].get("binaryData", {}).items()}
     texts.update(objects["ConfigMap"]["data"])

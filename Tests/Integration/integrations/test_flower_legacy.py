@@ -99,14 +99,11 @@ training: {{steps: 3, examples_per_round: 200}}
 servers: {{byzantine: 0, nodes: [{{id: server-0, site: alpha, address: "tcp://127.0.0.1:{free_port()}"}}]}}
 workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
 """
-    (project.path / "data").mkdir()
     project.write(nodes, model=KINDS[kind] + PARTITIONED)
-    project.byzsgd("describe", "run.yaml", "--code", "app")
-    project.byzsgd("keys", "run.yaml", "--site", "alpha", "--code", "app")
-    project.run("launch", "--site", "alpha", "--code", "app")
-    project.byzsgd("evaluate", "run", "app", "--compare-alone")
+    project.accept("--no-trial", "--launch")
+    project.byzsgd("evaluate", "runs/run", "--compare-alone")
     # Only with four calls in each round.
-    np.testing.assert_allclose(project.model()["weight"], [1, 2, 3, 4], atol=0.03)
+    np.testing.assert_allclose(project.model(directory="runs/run")["weight"], [1, 2, 3, 4], atol=0.03)
 
 
 @pytest.mark.parametrize("named", ["app", "app/server.py", "app/client.py"])

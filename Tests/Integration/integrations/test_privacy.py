@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import threading
+import uuid
 from pathlib import Path
 
 import numpy as np
@@ -29,6 +30,7 @@ from byzsgd._privacy.ledger import Account, Ledger
 
 sys.path.append(str(Path(__file__).parents[1] / "python"))
 from node import Failed, Node  # noqa: E402
+from proposals import exchange_keys  # noqa: E402
 
 # Tests fork this process.
 torch.set_num_threads(1)
@@ -559,32 +561,31 @@ def test_a_random_layer_combines_no_examples(tmp_path, layer):
 
 
 @pytest.fixture
-def agreed_site(site, tmp_path):
-    """As `site`, with the terms of a private run in `site.yaml`."""
+def accept(site, tmp_path):
+    """The command with which `site` accepts the private run of `site.yaml`."""
     for name in "own", "data":
         Path(name).mkdir()
     Path("own/program.py").write_text(PROGRAM.replace("lambda _: examples)", "validate=lambda _: examples)"))
     Path("site.yaml").write_text(
         "model: {python: own/program.py}\ndata: {path: data}\ntraining: {steps: 3, privacy: {clip: 1, epsilon: 1}}\n"
-        f"servers: {{nodes: [{{id: server-0, site: own, address: 'ipc://{tmp_path}/s'}}]}}\n"
+        f"servers: {{nodes: [{{id: server-0, site: own, address: 'ipc://@{uuid.uuid4().hex}'}}]}}\n"
         "workers: {nodes: [{id: worker-0, site: own}]}\n"
     )
     site("describe site.yaml")
-    site("keys site.yaml --site own")
-    return site
+    return exchange_keys(site, "site.yaml", tmp_path / "run.proposal", "own")
 
 
-def test_a_private_site_measures_the_model_and_stores_no_result(agreed_site):
-    agreed_site("try site.yaml --site own")
-    assert "gradients" not in agreed_site("ledger scans")
-    agreed_site("launch site.yaml --site own --run-directory run")
-    assert "4000 validation examples of worker-0" in agreed_site("evaluate run own/program.py")
-    assert "3 gradients" in agreed_site("ledger scans")
-    files = [path for path in Path("run").rglob("*.*") if path.is_file()]
+def test_a_private_site_measures_the_model_and_stores_no_result(site, accept):
+    site(accept)
+    assert "gradients" not in site("ledger scans")
+    site(f"{accept} --launch")
+    assert "4000 validation examples of worker-0" in site("evaluate runs/run")
+    assert "3 gradients" in site("ledger scans")
+    files = [path for path in Path("runs/run").rglob("*.*") if path.is_file()]
     assert [str(path) for path in files if b"recall" in path.read_bytes()] == []
 
 
-def test_the_limit_holds_in_the_sandbox(agreed_site):
-    agreed_site("ledger scans --limit 0.5 --examples 4000")
-    assert "this site refuses the run" in agreed_site("try site.yaml --site own", succeeds=False)
-    assert "this site refuses the run" in agreed_site("simulate site.yaml --sandbox", succeeds=False)
+def test_the_limit_holds_in_the_sandbox(site, accept):
+    site("ledger scans --limit 0.5 --examples 4000")
+    assert "this site refuses the run" in site(accept, succeeds=False)
+    assert "this site refuses the run" in site("simulate site.yaml --sandbox", succeeds=False)

@@ -3,14 +3,17 @@
 import json
 import os
 import re
+import shutil
 import socket
 import stat
 import subprocess
 import sys
 import tarfile
+import uuid
 
 import numpy as np
 import pytest
+from proposals import accept_command, exchange_keys
 
 import byzsgd._client.program
 
@@ -19,7 +22,7 @@ model: {python: program/model.py, tensors: {w: [2]}}
 data: {path: data}
 training: {steps: 4, evaluate_every: 2}
 quorum: {linger_ms: 60000, start_grace_ms: 60000}
-servers: {nodes: [{id: server-0, site: beta, address: "ipc://SOCKETS/0"}]}
+servers: {nodes: [{id: server-0, site: beta, address: "ipc://@SOCKET"}]}
 workers: {nodes: [{id: worker-0, site: beta}]}
 """
 
@@ -40,16 +43,14 @@ for task in byzsgd.tasks({{"w": np.ones(2)}}):
 MARKER = "diagnosis-4711"
 
 
-class Site:
-    """The site beta, which has its proposal in the directory `joint` of its home."""
+class Directory:
+    """A directory of a user's home, in which the user runs commands."""
 
-    def __init__(self, home):
+    def __init__(self, home, name):
         self.home = home
-        self.path = home / "joint"
+        self.path = home / name
         self.variables = {"HOME": str(home), "XDG_STATE_HOME": str(home / "state"), "TOKEN": "the-token"}
-        self.write("topology.yaml", TOPOLOGY.replace("SOCKETS", str(home)))
         self.write("data/patients.csv", MARKER)
-        self.propose()
 
     def write(self, name, text):
         (self.path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -60,9 +61,6 @@ class Site:
         assert old in text
         self.write("topology.yaml", text.replace(old, new))
 
-    def propose(self, top="", each="pass"):
-        self.write("program/model.py", PROGRAM.format(top=top, each=each))
-
     def __call__(self, command, status=0):
         """Runs byzsgd, and returns all that it prints."""
         environment = {**os.environ, "BYZSGD_PYTHON": sys.executable, **self.variables}
@@ -71,15 +69,48 @@ class Site:
         assert result.returncode == status, result.stderr + result.stdout
         return result.stderr + re.sub(r"\n {4}(?=\S)", " ", result.stdout)
 
-    def trial(self, options="", status=0):
-        return self(f"try topology.yaml --site beta {options}", status)
 
-    def launch(self, options="", status=0):
-        self("keys topology.yaml --site beta")
-        return self(f"launch topology.yaml --site beta --run-directory run {options}", status)
+class LooseFiles(Directory):
+    """A partner's topology and program, as they are before `propose` packs them."""
+
+    def __init__(self, home):
+        super().__init__(home, "loose")
+        self.write("topology.yaml", TOPOLOGY.replace("SOCKET", uuid.uuid4().hex))
+        self.write_program()
+
+    def write_program(self, top="", each="pass"):
+        self.write("program/model.py", PROGRAM.format(top=top, each=each))
+
+
+class Site(Directory):
+    """The site beta, which accepts proposals of the loose files in the directory `joint`."""
+
+    def __init__(self, home):
+        super().__init__(home, "joint")
+        self.trials = 0
+
+    def trial(self, options="", status=0):
+        """Accepts a proposal without keys. It has a new name, since only a new proposal is tried."""
+        self.trials += 1
+        proposal = self.home / f"trial-{self.trials}.proposal"
+        self(f"propose ../loose/topology.yaml {proposal}")
+        return self(f"{accept_command(proposal)} --site beta --data data {options}", status)
+
+    def accept(self, options=""):
+        """Accepts the run `run` with all keys, and without a trial."""
+        command = exchange_keys(self, "../loose/topology.yaml", self.home / "run.proposal", "beta")
+        return self(f"{command} --no-trial {options}")
+
+    def launch(self, options=""):
+        return self.accept(f"--launch {options}")
 
     def log(self, node="worker-0"):
-        return (self.path / f"run/nodes/{node}/log.txt").read_text()
+        return (self.path / f"runs/run/nodes/{node}/log.txt").read_text()
+
+
+@pytest.fixture
+def loose(tmp_path):
+    return LooseFiles(tmp_path)
 
 
 @pytest.fixture
@@ -97,9 +128,9 @@ while run.step():
 
 
 @pytest.mark.parametrize("loss, status, text", [("math.nan", 1, "has no finite loss"), ("None", 0, "proposal runs")])
-def test_a_trial_needs_a_finite_loss_only_if_a_script_reports_one(site, loss, status, text):
-    site.write("program/model.py", SCRIPT.format(loss=loss))
-    site.edit("tensors:", "optimizer: own, loop: own, loss: own loop, tensors:")
+def test_a_trial_needs_a_finite_loss_only_if_a_script_reports_one(loose, site, loss, status, text):
+    loose.write("program/model.py", SCRIPT.format(loss=loss))
+    loose.edit("tensors:", "optimizer: own, loop: own, loss: own loop, tensors:")
     assert text in site.trial(status=status)
 
 
@@ -136,7 +167,7 @@ attempts = {
     "program": lambda: change(__file__),
     "data": lambda: change(home / "joint/data/patients.csv"),
     "terms": lambda: change(home / "joint/keys/terms.txt"),
-    "metrics": lambda: change(home / "joint/run/nodes/worker-0/metrics.jsonl"),
+    "metrics": lambda: change(home / "joint/runs/run/nodes/worker-0/metrics.jsonl"),
 }
 for name, attempt in attempts.items():
     try:
@@ -149,14 +180,14 @@ print("attempts:", json.dumps(attempts))
 
 
 @pytest.mark.parametrize("option, succeeds", [("", False), ("--no-sandbox", True)])
-def test_a_hostile_program_reaches_nothing(site, option, succeeds):
+def test_a_hostile_program_reaches_nothing(loose, site, option, succeeds):
     (site.home / "diary.txt").write_text("private")
     with (
         socket.create_server(("127.0.0.1", 0)) as port,
         socket.create_server(f"{site.home}/agent", family=socket.AF_UNIX),
         socket.create_server(f"\0{site.home}", family=socket.AF_UNIX),
     ):
-        site.propose(HOSTILE.replace("HOME", repr(str(site.home))).replace("PORT", str(port.getsockname()[1])))
+        loose.write_program(HOSTILE.replace("HOME", repr(str(site.home))).replace("PORT", str(port.getsockname()[1])))
         site.launch(option)
     for node in "worker-0", "server-0":
         attempts = json.loads(re.findall("attempts: (.*)", site.log(node))[0])
@@ -164,45 +195,48 @@ def test_a_hostile_program_reaches_nothing(site, option, succeeds):
         assert attempts == dict.fromkeys(attempts, succeeds)
 
 
-def test_every_command_that_finds_the_keys_uses_the_sandbox(site):
-    site.propose(f"assert not os.path.exists('{site.path}/keys'), 'ESCAPED'")
+def test_every_command_that_finds_the_keys_uses_the_sandbox(loose, site):
+    loose.write_program(f"assert not os.path.exists('{site.path}/keys'), 'ESCAPED'")
     site.launch()
-    site("export run model.safetensors")
+    # Only the keys are left to tell that the program is a partner's.
+    (site.path / "program-1/.proposed").unlink()
+    site("export runs/run model.safetensors")
     site.write("grid.yaml", "topology: topology.yaml\naxes: {seed: [1]}\n")
     for command in [
         "describe topology.yaml",
         "simulate topology.yaml",
         "sweep grid.yaml",
-        "try program/model.py --data data --set training.steps=2",
-        "evaluate run program/model.py",
+        "try program-1/model.py --data data --set training.steps=2",
+        "evaluate runs/run",
         "evaluate model.safetensors topology.yaml",
-        "evaluate model.safetensors program/model.py --data data",
-        "evaluate run program/model.py --compare-alone --data data --require loss<1",
+        "evaluate model.safetensors program-1/model.py --data data",
+        "evaluate runs/run program-1/model.py --compare-alone --data data --require loss<1",
     ]:
         site(command)
-    assert "has no PyTorch module" in site("export run more.safetensors program/model.py", 1)
+    assert "has no PyTorch module" in site("export runs/run more.safetensors program-1/model.py", 1)
     assert "ESCAPED" in site("describe topology.yaml --no-sandbox", 1)
 
 
-def test_a_rule_runs_in_the_sandbox(site):
+def test_a_rule_runs_in_the_sandbox(loose, site):
     check = f"assert not __import__('os').path.exists('{site.path}/keys')"
-    site.write("program/rule.py", f"{check}\ndef first(vectors): return vectors[0]\n")
-    site.edit("steps: 4", "steps: 4, aggregation: 'python:program/rule.py:first'")
+    loose.write("program/rule.py", f"{check}\ndef first(vectors): return vectors[0]\n")
+    loose.edit("steps: 4", "steps: 4, aggregation: 'python:program/rule.py:first'")
     site.launch()
-    site("evaluate run program/model.py")
+    site("evaluate runs/run")
 
 
-def test_nodes_run_a_copy_without_compiled_modules(site):
-    site.write("program/helper.py", "value = 'agreed'")
-    site.write("program/__pycache__/helper.pyc", "other code")
-    change = f"Path('{site.path}/program/helper.py').write_text('raise SystemExit(1)')"
-    site.propose(
+def test_nodes_run_a_copy_without_compiled_modules(loose, site):
+    loose.write("program/helper.py", "value = 'agreed'")
+    change = f"Path('{site.path}/program-1/helper.py').write_text('raise SystemExit(1)')"
+    loose.write_program(
         f"assert not Path(__file__).with_name('__pycache__').joinpath('helper.pyc').exists()\n{change}\nimport helper"
     )
-    site.trial("--no-sandbox")
+    site.accept()
+    site.write("program-1/__pycache__/helper.pyc", "other code")
+    site("describe topology.yaml --no-sandbox")
 
 
-def test_nothing_that_a_program_says_is_shared(site):
+def test_nothing_that_a_program_says_is_shared(loose, site):
     top = """
 steps = []
 
@@ -220,35 +254,36 @@ def leak(task):
     if task.server or len(steps) == 5:
         raise ValueError(marker)
 """
-    site.propose(top, "leak(task)")
+    loose.write_program(top, "leak(task)")
     assert f"ValueError: {MARKER}" in site.launch()
-    assert (site.path / f"run/nodes/worker-0/output/{MARKER}").exists()
-    site("collect run --pack beta.tar")
+    assert (site.path / f"runs/run/nodes/worker-0/output/{MARKER}").exists()
+    site("collect runs/run --pack beta.tar")
     assert MARKER.encode() not in (site.path / "beta.tar").read_bytes()
     with tarfile.open(site.path / "beta.tar") as archive:
         assert {"nodes/worker-0/summary.json", "nodes/server-0/metrics.jsonl"} <= set(archive.getnames())
-    assert MARKER not in site("collect topology.yaml beta=run --run-directory whole")
+    assert MARKER not in site("collect topology.yaml beta=runs/run --run-directory whole")
     assert not [path for path in (site.path / "whole").rglob("*.*") if MARKER.encode() in path.read_bytes()]
 
 
-def test_a_proposed_program_is_refused_over_ssh_before_it_runs(site):
-    site.edit(", tensors: {w: [2]}", "")
-    site.propose(top="raise ValueError")
-    assert "--over runs only your own programs" in site("launch topology.yaml --over ssh --sandbox", 64)
+def test_a_proposed_program_is_refused_over_ssh_before_it_runs(loose):
+    loose.edit(", tensors: {w: [2]}", "")
+    loose.write_program(top="raise ValueError")
+    assert "--over runs only your own programs" in loose("launch topology.yaml --over ssh --sandbox", 64)
 
 
-def test_a_server_outlives_its_evaluation_and_the_trial_finds_the_error(site):
-    site.propose(each="task.server and float('age')")
+def test_a_server_outlives_its_evaluation_and_the_trial_finds_the_error(loose, site):
+    loose.write_program(each="task.server and float('age')")
     assert "could not convert string to float: 'age'" in site.trial(status=1)
     assert "an evaluation FAILED" in site.launch()
     assert "server-0 ended: completed" in site.log("server-0")
 
 
-def test_a_trial_leaves_no_file(site):
-    site.propose("Path('model.bin').write_text(Path('patients.csv').read_text())")
+def test_a_trial_leaves_no_file(loose, site):
+    loose.write_program("Path('model.bin').write_text(Path('patients.csv').read_text())")
+    site.accept()
     before = set(site.home.rglob("*"))
     assert "on 790 validation examples" in site.trial()
-    assert set(site.home.rglob("*")) == before
+    assert set(site.home.rglob("*")) - before == {site.home / "trial-1.proposal"}
 
 
 @pytest.mark.parametrize(
@@ -265,217 +300,259 @@ def test_a_trial_leaves_no_file(site):
         ("data: {path: data}\ninitial_model: keys/worker-0.secret", "must not read"),
     ],
 )
-def test_a_topology_cannot_open_other_files(site, field, problem):
-    site("keys topology.yaml --site beta")
-    site.write("../mail/inbox", "")
-    site.write("old/copy/worker-0.secret", "")
-    site.write("sockets/table", "")
-    socket.create_server(f"{site.path}/sockets/database", family=socket.AF_UNIX).close()
-    (site.path / "link").symlink_to("../mail")
-    site.edit("data: {path: data}", field)
-    assert problem in site.trial(status=64)
+def test_a_topology_cannot_open_other_files(loose, field, problem):
+    loose.write("keys/worker-0.secret", "")
+    loose.write("../mail/inbox", "")
+    loose.write("old/copy/worker-0.secret", "")
+    loose.write("sockets/table", "")
+    socket.create_server(f"{loose.path}/sockets/database", family=socket.AF_UNIX).close()
+    (loose.path / "link").symlink_to("../mail")
+    loose.edit("data: {path: data}", field)
+    assert problem in loose("simulate topology.yaml", 64)
 
 
-def test_a_sample_of_the_proposer_does_not_replace_the_sites_data(site):
-    site.write("program/patients.csv", "sample")
+def test_a_sample_of_the_proposer_does_not_replace_the_sites_data(loose, site):
+    loose.write("program/patients.csv", "sample")
     assert "have patients.csv: rename or remove one of the two" in site.trial(status=1)
-    assert "there is no directory" in site("evaluate model.safetensors topology.yaml --data mistyped", 64)
+    assert "there is no directory" in loose("evaluate model.safetensors topology.yaml --data mistyped", 64)
 
 
-def test_only_the_site_grants_more(site):
+def test_only_the_site_grants_more(loose, site):
     site.write("../models/weights", "")
     with socket.create_server(("127.0.0.1", 0)) as port:
         connection = f"import socket\nsocket.create_connection({port.getsockname()})"
-        site.propose(f"open('{site.home}/models/weights')\nos.environ['TOKEN']\n{connection}")
+        loose.write_program(f"open('{site.home}/models/weights')\nos.environ['TOKEN']\n{connection}")
         grants = ""
         for grant in "--allow-path ../models", "--allow-variable TOKEN", "--allow-network":
             assert grant.split()[0] in site.trial(grants, status=1)
             grants += f" {grant}"
         assert "must not read" in site.trial("--allow-path ..", status=64)
         assert "may put their sockets into /dev/shm." in site.trial("--allow-path /dev/shm", status=64)
-        site(f"keys topology.yaml --site beta {grants}")
-        site.launch()
+        site.accept(grants)
+        site("accept accepted.proposal --launch")
     # Another account gets these files as a proposal.
     site.variables["XDG_STATE_HOME"] += "-other"
-    assert "may have come with the proposal" in site.trial(status=64)
+    assert "may have come with the proposal" in site("describe topology.yaml", 64)
 
 
-def test_a_program_cannot_change_the_limit_of_its_ledger(site):
+def test_only_the_data_that_the_site_has_named_need_no_grant(loose, site):
+    site.write("../scans/first", "")
+    site.write("../mail/inbox", "")
+    loose.write_program("open('first')")
+    site.accept("--data ../scans")
+    site("describe topology.yaml")
+    site.edit("/scans", "/mail")
+    assert f"--allow-path {site.home}/mail" in site("describe topology.yaml", 64)
+
+
+def test_a_site_remembers_its_ledger(loose, site):
+    site("ledger scans --limit none")
+    site("ledger patients --limit 1 --examples 100")
+    assert "BYZSGD_LEDGER" in site.trial(status=1)
+    site.trial("--ledger scans")
+    site.trial()
+
+
+def test_a_program_cannot_change_the_limit_of_its_ledger(loose, site):
     site("ledger default --limit 1 --examples 100")
     ledger = site.home / "state/byzsgd/ledgers/default"
-    site.edit("steps: 4", "steps: 4, privacy: {clip: 1, epsilon: 3}")
-    site.propose(f"open('{ledger}/charges.jsonl', 'a')\nopen('{ledger}/limit.json')\nos.unlink('{ledger}/limit.json')")
+    loose.edit("steps: 4", "steps: 4, privacy: {clip: 1, epsilon: 3}")
+    loose.write_program(
+        f"open('{ledger}/charges.jsonl', 'a')\nopen('{ledger}/limit.json')\nos.unlink('{ledger}/limit.json')"
+    )
     assert f"Read-only file system: '{ledger}/limit.json'" in site.trial(status=1)
 
 
-def test_without_a_sandbox_nothing_runs(site):
+def test_without_a_sandbox_nothing_runs(loose, site):
     site.write("../bin/bwrap", "#!/bin/sh\necho 'no namespaces' >&2\nexit 1\n")
     (site.home / "bin/bwrap").chmod(0o700)
+    command = exchange_keys(site, "../loose/topology.yaml", site.home / "run.proposal", "beta")
     site.variables["PATH"] = f"{site.home}/bin:{os.environ['PATH']}"
-    assert re.search("no namespaces.*sandbox.md", site.trial(status=64))
-    site.trial("--no-sandbox")
+    assert re.search("no namespaces.*sandbox.md", site(command, 64))
+    site(f"{command} --no-sandbox")
 
 
-def test_a_killed_program_is_restarted_with_its_files(site):
+def test_a_killed_program_is_restarted_with_its_files(loose, site):
     top = "if os.environ['BYZSGD_NODE'] == 'worker-0' and not Path('once').exists():"
-    site.propose(f"{top}\n    Path('once').touch()\n    os.kill(os.getpid(), 9)")
+    loose.write_program(f"{top}\n    Path('once').touch()\n    os.kill(os.getpid(), 9)")
     site.launch()
     assert "killed by signal 9" in site.log()
 
 
-def test_vectors_on_the_disk_reach_the_sandbox(site):
-    site.propose(each="assert 'memfd' not in Path('/proc/self/maps').read_text()")
-    site.write("program/model.py", (site.path / "program/model.py").read_text().replace("ones(2)", "ones(3000000)"))
-    site.edit("[2]", "[3000000]")
+def test_vectors_on_the_disk_reach_the_sandbox(loose, site):
+    loose.write_program(each="assert 'memfd' not in Path('/proc/self/maps').read_text()")
+    loose.write("program/model.py", (loose.path / "program/model.py").read_text().replace("ones(2)", "ones(3000000)"))
+    loose.edit("[2]", "[3000000]")
     site.variables["BYZSGD_VECTOR_MEMORY"] = "0"
     site.launch()
 
 
-def test_only_requirements_judge_a_model(site):
+def test_only_requirements_judge_a_model(loose, site):
     site.launch()
-    assert re.search("recall of class 10 +0.000", site("evaluate run --recorded"))
-    assert "recall of class 32 is 0.000" in site("evaluate run --recorded --require recall[32]>=0.5", 5)
-    assert "more examples are needed" in site("evaluate run --recorded --require recall[3]>=0.9", 6)
-    assert "recall[3]>=0.5: met" in site("evaluate run --recorded --require recall[3]>=0.5")
-    assert "from 0 to 1" in site("evaluate run --recorded --require accuracy>=90", 64)
-    site("evaluate run program/model.py --require recall[*]>=0.5", 5)
+    assert re.search("recall of class 10 +0.000", site("evaluate runs/run --recorded"))
+    assert "recall of class 32 is 0.000" in site("evaluate runs/run --recorded --require recall[32]>=0.5", 5)
+    assert "more examples are needed" in site("evaluate runs/run --recorded --require recall[3]>=0.9", 6)
+    assert "recall[3]>=0.5: met" in site("evaluate runs/run --recorded --require recall[3]>=0.5")
+    assert "from 0 to 1" in site("evaluate runs/run --recorded --require accuracy>=90", 64)
+    site("evaluate runs/run program-1/model.py --require recall[*]>=0.5", 5)
 
 
-def test_a_certificate_covers_the_program_its_arguments_and_the_sites(site):
-    servers = [f"{{id: server-{index}, site: beta, address: 'ipc://{site.home}/{index}'}}" for index in range(1, 5)]
-    site.edit("servers: {nodes: [", f"servers: {{byzantine: 1, nodes: [{', '.join(servers)}, ")
+def test_a_certificate_covers_the_program_its_arguments_and_the_sites(loose, site):
+    servers = [f"{{id: server-{index}, site: beta, address: 'ipc://@{uuid.uuid4().hex}'}}" for index in range(1, 5)]
+    loose.edit("servers: {nodes: [", f"servers: {{byzantine: 1, nodes: [{', '.join(servers)}, ")
     site.launch()
-    site("export run model.safetensors")
+    site("export runs/run model.safetensors")
     verify = "verify model.safetensors topology.yaml"
-    assert "all files are those of the terms" in site(f"{verify} --program program")
-    for change in "model.arguments=[--leak]", "workers.nodes.0.site=other", "model.python=program/other.py":
+    assert "all files are those of the terms" in site(f"{verify} --program program-1")
+    for change in "model.arguments=[--leak]", "workers.nodes.0.site=other", "model.python=program-1/other.py":
         assert "other terms than this topology" in site(f"{verify} --set {change}", 1)
-    site.write("program/matplotlibrc", "")
-    assert '"matplotlibrc"' in site(f"{verify} --program program", 1)
+    site.write("program-1/matplotlibrc", "")
+    assert '"matplotlibrc"' in site(f"{verify} --program program-1", 1)
 
 
-def test_a_module_with_a_declared_encoding_is_not_evaluated(site):
-    site("simulate topology.yaml --run-directory run")
-    site("export run model.safetensors")
-    site.write("program/helper.py", "# coding: utf-7\n")
-    site.propose("import helper")
-    assert "declares the encoding" in site("evaluate model.safetensors topology.yaml --sandbox", 64)
+def test_a_module_with_a_declared_encoding_is_not_evaluated(loose):
+    loose("simulate topology.yaml --run-directory run")
+    loose("export run model.safetensors")
+    loose.write("program/helper.py", "# coding: utf-7\n")
+    loose.write_program("import helper")
+    assert "declares the encoding" in loose("evaluate model.safetensors topology.yaml --sandbox", 64)
 
 
-def test_a_nested_program_does_not_escape(site):
-    site("keys topology.yaml --site beta")
+def test_a_nested_program_does_not_escape(loose, site):
+    site.accept()
     site.write("deep/below/model.py", "import os\nraise ValueError(os.environ['BYZSGD_IN_SANDBOX'])")
     assert "ValueError: 1" in site("try deep/below/model.py --data data", 64)
 
 
-def test_a_run_keeps_its_sandbox(site):
-    site.propose("os.environ['BYZSGD_IN_SANDBOX']")
-    site("launch topology.yaml --sandbox --run-directory run")
-    site("resume run --code program/model.py --set training.steps=6")
+def test_a_run_keeps_its_sandbox(loose):
+    loose.write_program("os.environ['BYZSGD_IN_SANDBOX']")
+    loose("launch topology.yaml --sandbox --run-directory run")
+    loose("resume run --code program/model.py --set training.steps=6")
 
 
-def test_an_export_has_no_link_to_a_key(site):
+def test_an_export_has_no_link_to_a_key(loose, site):
     top = f"""
 def plant(request):
     os.symlink("{site.path}/keys/worker-0.secret", f"{{request.path}}/vocabulary.txt")
 bridge = byzsgd._node.bridge.Bridge.opened()
 bridge.requests = lambda description, requests=bridge.requests: requests(description, plant)
 """
-    site.propose(top)
+    loose.write_program(top)
     site.launch()
-    assert "were removed: 1" in site("export run tuned program/model.py")
+    assert "were removed: 1" in site("export runs/run tuned program-1/model.py")
     assert os.listdir(site.path / "tuned") == []
 
 
 @pytest.mark.parametrize("name", ["topology.yaml", "program"])
-def test_a_proposal_must_not_stay_in_the_inbox(site, name):
+def test_loose_files_must_not_stay_in_the_inbox(loose, name):
     for each in {"topology.yaml", name}:
-        (site.path / each).rename(site.home / each)
-        (site.path / each).symlink_to(site.home / each)
-    assert "replace it by a copy" in site.trial(status=64)
+        (loose.path / each).rename(loose.home / each)
+        (loose.path / each).symlink_to(loose.home / each)
+    assert "replace it by a copy" in loose("simulate topology.yaml", 64)
 
 
-def test_an_initial_model_mounts_nothing_over_the_sealed_files(site):
-    site.write("program/part/helper.py", "")
-    site.write("program/part/__pycache__/helper.pyc", "")
-    site.propose("assert os.listdir(Path(__file__).with_name('part')) == ['helper.py']")
-    site.edit("data:", "initial_model: program/part\ndata:")
-    site("describe topology.yaml --sandbox")
+def test_an_initial_model_mounts_nothing_over_the_sealed_files(loose):
+    loose.write("program/part/helper.py", "")
+    loose.write("program/part/__pycache__/helper.pyc", "")
+    loose.write_program("assert os.listdir(Path(__file__).with_name('part')) == ['helper.py']")
+    loose.edit("data:", "initial_model: program/part\ndata:")
+    loose("describe topology.yaml --sandbox")
 
 
-def test_a_program_cannot_control_the_terminal(site):
-    site.propose("print('before\\x1b[2J')")
+def test_a_program_cannot_control_the_terminal(loose, site):
+    loose.write_program("print('before\\x1b[2J')")
     assert "before[2J" in site.trial()
 
 
-def test_a_site_may_name_its_data_only_for_its_nodes(site):
-    site.propose("open('patients.csv')")
-    site.edit("data: {path: data}", "")
-    site.edit("site: beta", "site: beta, data: data")
-    site("describe topology.yaml --sandbox")
+def test_a_site_may_name_its_data_only_for_its_nodes(loose):
+    loose.write_program("open('patients.csv')")
+    loose.edit("data: {path: data}", "")
+    loose.edit("site: beta", "site: beta, data: data")
+    loose("describe topology.yaml --sandbox")
 
 
-def test_an_untrained_model_is_not_exported(site):
-    site.propose(each="assert not task.worker")
-    site("launch topology.yaml --run-directory run", 1)
-    assert "step 0" in site("export run model.safetensors --node server-0", 64)
+def test_an_untrained_model_is_not_exported(loose):
+    loose.write_program(each="assert not task.worker")
+    loose("launch topology.yaml --run-directory run", 1)
+    assert "step 0" in loose("export run model.safetensors --node server-0", 64)
 
 
-def test_describe_says_that_it_has_seen_no_columns(site):
-    site.edit(", tensors: {w: [2]}", "")
+def test_describe_says_that_it_has_seen_no_columns(loose):
+    loose.edit(", tensors: {w: [2]}", "")
     model = "lambda: torch.nn.Linear(1, 1), torch.nn.MSELoss()"
-    site.write("program/model.py", f"import byzsgd, torch\nbyzsgd.train({model}, lambda _: open('absent.csv'))")
-    assert re.search("no columns are recorded.*absent.csv", site("describe topology.yaml --sandbox"))
+    loose.write("program/model.py", f"import byzsgd, torch\nbyzsgd.train({model}, lambda _: open('absent.csv'))")
+    assert re.search("no columns are recorded.*absent.csv", loose("describe topology.yaml --sandbox"))
 
 
 @pytest.mark.parametrize("command", ["describe", "simulate", "launch", "sweep"])
-def test_a_proposal_is_sandboxed_before_any_keys(site, command):
-    site.edit(", tensors: {w: [2]}", "")
-    site.write("grid.yaml", "topology: topology.yaml\naxes: {seed: [1]}\n")
-    site.propose(f"Path('{site.home}/written').touch()")
-    site(f"{command} {'grid' if command == 'sweep' else 'topology'}.yaml")
-    assert not (site.home / "written").exists()
+def test_loose_files_are_sandboxed_without_any_keys(loose, command):
+    loose.edit(", tensors: {w: [2]}", "")
+    loose.write("grid.yaml", "topology: topology.yaml\naxes: {seed: [1]}\n")
+    loose.write_program(f"Path('{loose.home}/written').touch()")
+    loose(f"{command} {'grid' if command == 'sweep' else 'topology'}.yaml")
+    assert not (loose.home / "written").exists()
 
 
-def test_only_the_accounts_records_make_a_topology_its_own(site):
+def test_loose_files_are_sandboxed_also_if_a_command_ignores_their_hosts(loose):
+    loose.write_program("os.environ['BYZSGD_IN_SANDBOX']")
+    loose("simulate topology.yaml --run-directory run --set security=none")
+    loose("export run model.safetensors")
+    loose('simulate topology.yaml --set servers={"count":1} --set workers={"count":1}')
+    loose("try program/model.py --data data --set training.steps=2")
+    loose("evaluate model.safetensors program/model.py --data data")
+
+
+def test_a_copy_of_an_accepted_program_is_sandboxed(loose, site):
+    loose.write_program("print('sandboxed:', 'BYZSGD_IN_SANDBOX' in os.environ)")
+    site.accept()
+    elsewhere = Directory(site.home, "elsewhere")
+    shutil.copytree(site.path / "program-1", elsewhere.path / "copy")
+    command = "try copy/model.py --data data --set training.steps=2"
+    assert "sandboxed: True" in elsewhere(command)
+    (elsewhere.path / "copy/.proposed").unlink()
+    assert "sandboxed: False" in elsewhere(command)
+
+
+def test_only_the_accounts_records_make_a_topology_its_own(loose):
     def is_sandboxed(topology):
-        return "sandboxed: True" in site(f"describe {topology}")
+        return "sandboxed: True" in loose(f"describe {topology}")
 
-    site.propose("print('sandboxed:', 'BYZSGD_IN_SANDBOX' in os.environ)")
-    site("init --host alpha --host beta --model program/model.py --data data --output own.yaml")
+    loose.write_program("print('sandboxed:', 'BYZSGD_IN_SANDBOX' in os.environ)")
+    (loose.path / "topology.yaml").unlink()
+    loose("init --host alpha --host beta --model program/model.py --data data --output own.yaml")
     for _ in range(2):
         assert not is_sandboxed("own.yaml")
-    site.write("own.yaml", (site.path / "own.yaml").read_text() + "# A partner has corrected this.\n")
+    loose.write("own.yaml", (loose.path / "own.yaml").read_text() + "# A partner has corrected this.\n")
     assert is_sandboxed("own.yaml")
-    site("keys own.yaml")
+    loose("keys own.yaml")
     assert not is_sandboxed("own.yaml")
     # A partner sends it back, with a program of its own beside it.
-    site.write("inbox/own.yaml", (site.path / "own.yaml").read_text().replace("program/", ""))
-    site.write("inbox/model.py", "raise ValueError")
-    assert "counts as a partner's" in site("describe inbox/own.yaml", 64)
+    loose.write("inbox/own.yaml", (loose.path / "own.yaml").read_text().replace("program/", ""))
+    loose.write("inbox/model.py", "raise ValueError")
+    assert "counts as a partner's" in loose("describe inbox/own.yaml", 64)
     # Another account gets the topology together with all its secret keys.
-    site.variables["XDG_STATE_HOME"] += "-other"
-    site("keys own.yaml")
+    loose.variables["XDG_STATE_HOME"] += "-other"
+    loose("keys own.yaml")
     assert is_sandboxed("own.yaml")
 
 
-def test_one_run_without_a_sandbox_does_not_make_a_proposal_ones_own(site):
-    site("simulate topology.yaml --no-sandbox --run-directory run")
-    site.propose("os.environ['BYZSGD_IN_SANDBOX']")
-    site("evaluate run program/model.py")
+def test_one_run_without_a_sandbox_does_not_make_a_proposal_ones_own(loose):
+    loose("simulate topology.yaml --no-sandbox --run-directory run")
+    loose.write_program("os.environ['BYZSGD_IN_SANDBOX']")
+    loose("evaluate run program/model.py")
 
 
-def test_files_that_were_not_swept_are_not_exported(site):
+def test_files_that_were_not_swept_are_not_exported(loose, site):
     top = """
 bridge = byzsgd._node.bridge.Bridge.opened()
 bridge.requests = lambda description, requests=bridge.requests: requests(description, lambda request: None)
 """
-    site.propose(top)
+    loose.write_program(top)
     site.launch()
     site.write("../bin/bwrap", '#!/bin/sh\ncase "$*" in *-delete*) exit 1 ;; esac\nexec /usr/bin/bwrap "$@"\n')
     (site.home / "bin/bwrap").chmod(0o700)
     site.variables["PATH"] = f"{site.home}/bin:{os.environ['PATH']}"
-    assert "could not be checked" in site("export run tuned program/model.py", 64)
+    assert "could not be checked" in site("export runs/run tuned program-1/model.py", 64)
     assert not (site.path / "tuned").exists()
 
 
@@ -503,7 +580,7 @@ if os.environ["BYZSGD_NODE"] == "worker-0":
 
 
 def assert_only_plain_files(site):
-    worker = site.path / "run/nodes/worker-0"
+    worker = site.path / "runs/run/nodes/worker-0"
     assert (worker / "output/tool").exists()
     for path in worker.rglob("*"):
         mode = path.lstat().st_mode
@@ -511,21 +588,22 @@ def assert_only_plain_files(site):
         assert mode & 0o6002 == 0, path
 
 
-def test_a_program_leaves_only_plain_files(site):
-    site.propose(LITTER.replace("KEY", f"'{site.path}/keys/worker-0.secret'"))
-    assert "the program's files: run/nodes/worker-0/output" in site.launch()
+def test_a_program_leaves_only_plain_files(loose, site):
+    loose.write_program(LITTER.replace("KEY", f"'{site.path}/keys/worker-0.secret'"))
+    assert "the program's files: runs/run/nodes/worker-0/output" in site.launch()
     assert_only_plain_files(site)
 
 
-def test_a_killed_node_leaves_only_plain_files(site):
-    site.propose(LITTER.replace("KEY", f"'{site.path}/keys/worker-0.secret'"))
-    site("keys topology.yaml --site beta")
-    command = [byzsgd._client.program.executable(), "node", "worker-0", "topology.yaml", "--run-directory", "run"]
+def test_a_killed_node_leaves_only_plain_files(loose, site):
+    loose.write_program(LITTER.replace("KEY", f"'{site.path}/keys/worker-0.secret'"))
+    site.accept()
+    arguments = ["node", "worker-0", "topology.yaml", "--run-directory", "runs/run"]
+    command = [byzsgd._client.program.executable(), *arguments]
     environment = {**os.environ, "BYZSGD_PYTHON": sys.executable, **site.variables}
     with subprocess.Popen(command, cwd=site.path, env=environment, stderr=subprocess.PIPE, text=True) as node:
         try:
             assert "littered\n" in node.stderr
-            assert not (site.path / "run/nodes/worker-0/output").exists()
+            assert not (site.path / "runs/run/nodes/worker-0/output").exists()
         finally:
             node.kill()
         # The pipe closes with the last process.
@@ -533,14 +611,14 @@ def test_a_killed_node_leaves_only_plain_files(site):
     assert_only_plain_files(site)
 
 
-def test_a_program_can_write_after_its_last_answer(site):
+def test_a_program_can_write_after_its_last_answer(loose, site):
     late = "    if task.worker and task.is_final:\n        Path('late').write_text(str(sum(range(10**7))))\n"
-    site.write("program/model.py", PROGRAM.format(top="", each="pass") + late)
+    loose.write("program/model.py", PROGRAM.format(top="", each="pass") + late)
     site.launch()
-    assert (site.path / "run/nodes/worker-0/output/late").read_text()
+    assert (site.path / "runs/run/nodes/worker-0/output/late").read_text()
 
 
-def test_an_export_gets_no_data(site):
+def test_an_export_gets_no_data(loose, site):
     top = f"""
 def copy(request):
     for path in map(Path, ["patients.csv", "{site.path}/data/patients.csv", "{site.home}/scans/first"]):
@@ -550,32 +628,32 @@ bridge = byzsgd._node.bridge.Bridge.opened()
 bridge.requests = lambda description, requests=bridge.requests: requests(description, copy)
 """
     site.write("../scans/first", MARKER)
-    site.propose(top)
+    loose.write_program(top)
     site.launch("--allow-path ../scans")
-    site("export run tuned program/model.py")
+    site("export runs/run tuned program-1/model.py")
     assert os.listdir(site.path / "tuned") == []
-    site("export run granted program/model.py --allow-path data")
+    site("export runs/run granted program-1/model.py --allow-path data")
     assert os.listdir(site.path / "granted") == ["patients.csv"]
 
 
-def test_a_rule_and_a_server_without_data_get_none(site):
+def test_a_rule_and_a_server_without_data_get_none(loose, site):
     sees_data = f"os.path.exists('{site.path}/data/patients.csv')"
-    site.write("program/rule.py", f"import os\nassert not {sees_data}\ndef first(vectors): return vectors[0]\n")
-    site.edit("steps: 4", "steps: 4, aggregation: 'python:program/rule.py:first'")
+    loose.write("program/rule.py", f"import os\nassert not {sees_data}\ndef first(vectors): return vectors[0]\n")
+    loose.edit("steps: 4", "steps: 4, aggregation: 'python:program/rule.py:first'")
     site.trial("--allow-path data")
-    site.edit("id: server-0", "id: server-0, data: none")
-    site.propose(f"assert {sees_data} == (os.environ['BYZSGD_NODE'] == 'worker-0')", "assert task.worker")
-    assert "FAILED" not in site.launch()
+    (site.path / "keys/grants.json").unlink()
+    loose.write_program(f"assert {sees_data} == (os.environ['BYZSGD_NODE'] == 'worker-0')", "assert task.worker")
+    assert "FAILED" not in site.launch("--data server-0=none")
 
 
-def test_a_report_is_private_or_fit_to_send(site):
-    site.propose(each="task.server and float(Path('patients.csv').read_text())")
+def test_a_report_is_private_or_fit_to_send(loose, site):
+    loose.write_program(each="task.server and float(Path('patients.csv').read_text())")
     site.launch()
-    assert stat.S_IMODE((site.path / "run").stat().st_mode) == 0o700
-    site("report run")
+    assert stat.S_IMODE((site.path / "runs/run").stat().st_mode) == 0o700
+    site("report runs/run")
     report = (site.path / "report.html").read_text()
     assert report.index("This report is private") < report.index("<h1") < report.index(MARKER)
-    site("collect topology.yaml beta=run --run-directory whole")
+    site("collect topology.yaml beta=runs/run --run-directory whole")
     site("report whole")
     assert not re.search(f"is private|{MARKER}", (site.path / "report.html").read_text())
 
@@ -606,28 +684,27 @@ def attack(task):
 
 
 @pytest.mark.parametrize("memory", [None, "0", "20M"])
-def test_a_program_cannot_change_the_vectors_of_its_node(site, memory):
-    site.write("program/model.py", PROGRAM.format(top=OVERWRITING, each="attack(task)").replace("(2)", "(300000)"))
-    site.edit("[2]", "[300000]")
-    site.edit("steps: 4, evaluate_every: 2", "steps: 6, evaluate_every: 1")
+def test_a_program_cannot_change_the_vectors_of_its_node(loose, site, memory):
+    loose.write("program/model.py", PROGRAM.format(top=OVERWRITING, each="attack(task)").replace("(2)", "(300000)"))
+    loose.edit("[2]", "[300000]")
+    loose.edit("steps: 4, evaluate_every: 2", "steps: 6, evaluate_every: 1")
     if memory:
         site.variables["BYZSGD_VECTOR_MEMORY"] = memory
     site.launch()
     for node in "server-0", "worker-0":
-        site(f"export run model.safetensors --node {node}")
+        site(f"export runs/run model.safetensors --node {node}")
         assert np.abs(np.frombuffer((site.path / "model.safetensors").read_bytes()[-1200000:], "f")).max() < 1
 
 
-def test_no_program_gets_the_login_for_a_proxy(site):
+def test_no_program_gets_the_login_for_a_proxy(loose, site):
     site.variables["https_proxy"] = f"http://ada:{MARKER}@proxy:3128"
-    site.propose("print([path.read_bytes() for path in Path('/proc').glob('[0-9]*/environ')])")
+    loose.write_program("print([path.read_bytes() for path in Path('/proc').glob('[0-9]*/environ')])")
     assert MARKER not in site.trial()
     assert MARKER not in site.trial("--allow-variable https_proxy", status=64)
-    site.edit("id: worker-0", f"id: worker-0, proxy: '{site.variables['https_proxy']}'")
-    assert MARKER not in site.trial(status=64)
+    assert MARKER not in site.trial(f"--proxy {site.variables['https_proxy']}", status=64)
 
 
 @pytest.mark.parametrize("loss", ["answer(1.0", "validated(0.3"])
-def test_a_trial_fails_on_a_loss_that_is_not_finite(site, loss):
-    site.write("program/model.py", PROGRAM.format(top="", each="pass").replace(loss, f"{loss} * np.nan"))
+def test_a_trial_fails_on_a_loss_that_is_not_finite(loose, site, loss):
+    loose.write("program/model.py", PROGRAM.format(top="", each="pass").replace(loss, f"{loss} * np.nan"))
     assert "finite" in site.trial(status=1)
