@@ -178,8 +178,10 @@ package struct CodeConsent: Sendable {
     // In a pod, each entry of the topology's directory is a link into a hidden one.
     let own = [realPath(TopologyFile(path: topology).directory), parentDirectory(of: realPath(topology))]
     let file = realPath(path)
-    let isNear = [realPath(root), realPath(parentDirectory(of: path)), parentDirectory(of: file)].allSatisfy {
-      directory in
+    // The user has reviewed all of an accepted program, at any depth.
+    let isAccepted = ProgramFiles.isProposed(root) && file.isBeneath(realPath(root))
+    let inner = isAccepted ? [] : [realPath(parentDirectory(of: path)), parentDirectory(of: file)]
+    let isNear = ([realPath(root)] + inner).allSatisfy { directory in
       let isRun = TopologyFile(path: "\(directory)/topology.yaml").isInRun
       return own.contains(directory) || own.contains(parentDirectory(of: directory)) && !isRun
     }

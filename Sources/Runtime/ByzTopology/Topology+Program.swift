@@ -13,8 +13,9 @@ extension Topology {
     guard let model = model.python else { return ProgramOptions() }
     let client = isFlowerApp ? flowerClient(of: node) : nil
     let candidates = [node, client].compactMap { $0.flatMap { nodes[$0]?.program } }
-    let own = candidates.first { $0 != ProgramOptions() } ?? ProgramOptions()
-    let stated = node?.role == .worker ? own.processes ?? model.options.processes : nil
+    // The arguments are among the terms, so they must not depend on a host's choices.
+    let own = candidates.first { $0.withoutChoicesOfHosts != ProgramOptions() } ?? ProgramOptions()
+    let stated = node?.role == .worker ? candidates.first?.processes ?? model.options.processes : nil
     // A script for torchrun needs a process group even if it is the only rank.
     var options = ProgramOptions(
       arguments: model.options.allArguments + own.allArguments + model.lastArguments,

@@ -8,11 +8,16 @@ import ByzProtocol
 struct ClaimExchange {
   var received: [NodeID: (states: [NodeID: LinkState], isTest: Bool, time: ContinuousClock.Instant)] = [:]
   var view = LinkView()
+  /// When each peer was last in the state that `view` has for it.
+  var seenAt: [NodeID: ContinuousClock.Instant] = [:]
   var checkedAt = ContinuousClock.now
   var sentAt = ContinuousClock.now
 
   /// How often claims are sent while some link is down. Otherwise they are as rare as heartbeats.
   static let interval = Duration.seconds(1)
+  /// How long a test keeps what it has seen of a peer, which may be changing from its own test to its node. If that
+  /// were for ever, a run could start without a site that has meanwhile accepted another proposal.
+  static let memory = Duration.seconds(10)
 }
 
 extension Transport {
@@ -39,8 +44,12 @@ extension Transport {
     var view = LinkView()
     for peer in codec.configuration.quorums.peers(of: codec.node) {
       var condition = condition(of: peer)
-      // The tests of sites end at different times, so each keeps what it has seen of a peer.
-      if isTest, let seen = exchange.view.own[peer], seen.state.evidence > condition.state.evidence { condition = seen }
+      let isRecent = exchange.seenAt[peer].map { now - $0 < ClaimExchange.memory } ?? false
+      if isTest, isRecent, let seen = exchange.view.own[peer], seen.state.evidence > condition.state.evidence {
+        condition = seen
+      } else {
+        exchange.seenAt[peer] = now
+      }
       view.own[peer] = condition
       guard condition.state.isUp, let claims = exchange.received[peer] else { continue }
       view.claims[peer] = claims.states

@@ -118,14 +118,20 @@ package struct Admission {
   // MARK: - The sandbox
 
   /// The grants of the command line, and those beside the site's own keys.
-  package func allGrants() throws -> Grants { try grants(beside: keys()) }
+  ///
+  /// - Throws: if the program must not read one of their paths.
+  package func allGrants() throws -> Grants {
+    let keys = try keys()
+    let grants = try grants(beside: keys)
+    try checkingUsage { try SiteDirectories(keys: [keys.path]).check(grants.paths.sorted()) }
+    return grants
+  }
 
   /// Stores and prints `allGrants`.
   package func storeGrants() throws {
     let keys = try keys()
     let grants = try allGrants()
     if grants == Grants() { return }
-    try checkingUsage { try SiteDirectories(keys: [keys.path]).check(grants.paths.sorted()) }
     try grants.store(in: keys)
     note("the program may also use \(grants.text); to revoke that, delete \(RunDirectory.shown(Grants.file(in: keys)))")
   }
@@ -204,7 +210,9 @@ package struct Admission {
     let grants = try grants(beside: siteKeys)
     let choices = choices ?? siteKeys.map { HostChoices(recordedWith: $0) } ?? HostChoices()
     choices.selectLedger()
-    let own = SiteDirectories(keys: allKeys.map(\.path), run: run?.path, program: directory, chosen: choices.dataPaths)
+    // With a program that was sealed for a site, the initial model has the hash that the site has accepted.
+    let accepted = choices.dataPaths + (sealed == nil ? [] : [topology.initialModel].compactMap(\.self))
+    let own = SiteDirectories(keys: allKeys.map(\.path), run: run?.path, program: directory, chosen: accepted)
     var data = data ?? topology.programData(of: nodes)
     if isForExport, wantsSandbox {
       data.removeAll { path in !grants.paths.contains { realPath(path).isWithin(realPath($0)) } }

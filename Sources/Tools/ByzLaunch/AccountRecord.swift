@@ -46,8 +46,8 @@ struct OwnKeys: AccountRecord {
   var choices = HostChoices()
   /// The fingerprints of all accepted proposals, in order.
   var accepted: [String] = []
-  /// The ids of the accepted runs. A proposal that lacks keys does not count.
-  var runs: Set<String> = []
+  /// The ids of the accepted runs, in order. A proposal that lacks keys does not count.
+  var runs: [String] = []
   var confirmedMembers: [String] = []
 }
 

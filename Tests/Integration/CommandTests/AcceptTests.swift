@@ -72,4 +72,21 @@ import Testing
     try expectRefusal("--yes is not the fingerprint") { try sites.start(at: "beta", command + wrong) }
     try expectRefusal("add --compared") { try sites.accept("second", at: "beta", choices) }
   }
+
+  @Test func optionsThatCannotWorkChangeNothing() throws {
+    try sites.accept("first", at: "beta", ["--compared", "--no-trial"]).succeed()
+    let mistakes = [
+      (["--processes", "2"], "only a program that calls byzsgd.join"), (["--data", "dtaa"], "there is no directory"),
+      (["--ledger", "unknown"], "there is no ledger"), (["--allow-path", "keys"], "the program must not read"),
+    ]
+    for (options, error) in mistakes { try expectRefusal(error) { try sites.accept("first", at: "beta", options) } }
+  }
+
+  @Test func aProposalInPlaceOfTheAcceptedOneCannotSilenceTheWarnings() throws {
+    try sites.propose("second", ["--set", "training.aggregation=average"])
+    try Data(contentsOf: URL(filePath: sites.file("second"))).write(
+      to: URL(filePath: sites.root["beta/accepted.proposal"]))
+    let shown = try sites.run(at: "beta", "accept", "accepted.proposal").output
+    #expect(shown.contains("WARNING: accepted.proposal is not what you accepted last"))
+  }
 }

@@ -64,7 +64,7 @@ import Testing
     end(strangers)
     for node in strangers { _ = try node.wait() }
 
-    // The first launchers would wait ten minutes for gamma to fetch the model. Nobody needs another call.
+    // The first launchers would wait ten minutes for gamma to fetch the model. No site needs another call.
     try sites.propose("second")
     let second = try launch("second", at: all)
     defer { end(second) }
@@ -124,6 +124,9 @@ import Testing
     defer { end(resumed) }
     for launcher in resumed { #expect(try launcher.succeed().output.contains("restarted, finished")) }
     #expect(try files(at: "beta").summary().steps == 600)
+
+    try sites.propose("shorter", ["--continue", sites.file("first"), "--set", "training.steps=20"])
+    #expect(try sites.accept("shorter", at: "alpha").wait().status == 64)
 
     let keyed = try String(contentsOfFile: path, encoding: .utf8)
     try sites.root.write(keyed + "    - {id: worker-2, site: gamma}\n", to: "proposer/topology.yaml")

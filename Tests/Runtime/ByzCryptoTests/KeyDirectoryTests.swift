@@ -50,8 +50,8 @@ import Testing
     let file = directory.file(of: "worker-0")
     #expect(
       failure { _ = try directory.secretKey(of: "worker-0") }
-        == "cannot read the secret key \(file): No such file or directory; run byzsgd keys --node worker-0, and "
-        + "send its public key to the others")
+        == "cannot read the secret key \(file): No such file or directory; name its directory with --keys, or make "
+        + "it with byzsgd keys or accept")
     _ = try directory.makeSecretKey(of: "worker-0")
     chmod(file, 0o640)
     #expect(

@@ -45,7 +45,7 @@ import Testing
     #expect(server.reconnected.isEmpty)
   }
 
-  @Test func onlyATestRemembersAPeerThatHasLeft() throws {
+  @Test func onlyATestRemembersAPeerThatHasLeftAndOnlyBriefly() throws {
     let network = try TestNetwork(.tcp, hasKeys: true)
     let test = try node(.worker(0), in: network, isTest: true)
     let worker = try node(.worker(1), in: network)
@@ -58,5 +58,7 @@ import Testing
     let checkedAt = test.transport.exchange.checkedAt
     #expect(try run(test) { test.transport.exchange.checkedAt > checkedAt })
     #expect(states()[0] == .connected)
+    try test.transport.exchangeClaims(at: .now + ClaimExchange.memory) { _ in }
+    #expect(test.transport.exchange.view.own[.server(0)]?.state.isUp == false)
   }
 }

@@ -19,8 +19,7 @@ extension RunDirectory {
   /// Records that only the nodes of `site` run here, and closes the directory to other users.
   package func mark(asOfSite site: String) throws {
     if let reason = ByzSystem.makeDirectories(Self.absolute(path)) {
-      throw RunDirectoryFailure(
-        description: "cannot write the run directory \(path): \(reason); name one with --run-directory")
+      throw RunDirectoryFailure(description: "cannot write the run directory \(path): \(reason)")
     }
     chmod(path, 0o700)
     try replaceFile(at: siteFile, with: Data("\(site)\n".utf8))

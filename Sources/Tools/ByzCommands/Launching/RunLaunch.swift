@@ -106,7 +106,7 @@ struct RunLaunch {
   ///
   /// - Throws: `UsageFailure` if it cannot continue with `topology`.
   private func checkChanges(from previous: StoppedRun, to topology: Topology) throws {
-    try checkContinuation(from: previous.topology, to: topology)
+    try previous.checkContinuation(with: topology)
     try previous.checkSteps(of: topology)
     let schedule = previous.topology.scheduleChange(to: topology, after: previous.directory.readSummary()?.steps)
     if let schedule, !options.terminal.quiet { note(schedule) }
@@ -248,7 +248,8 @@ struct RunLaunch {
       let advice = site == nil ? "pass --over ssh" : "accept with --site SITE/HOST on each"
       display.show("warning: all nodes run on this host; to run them on their \(hostCount) hosts, \(advice)")
     }
-    KeyDirectory.forget(directory)
+    // A site's record says that the run has started, so no power failure may find it missing.
+    if site == nil { KeyDirectory.forget(directory) }
     if plan.needsNewKeys {
       // The nodes get new keys, which only this run uses.
       try directory.makeDirectories(for: topology)

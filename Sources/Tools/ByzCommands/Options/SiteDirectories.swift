@@ -12,7 +12,7 @@ struct SiteDirectories {
   var run: String?
   /// The directory of the program.
   var program: String?
-  /// The data directories that the user has chosen for this host. They need no grant.
+  /// The data directories and the initial model that the user has chosen or accepted. They need no grant.
   var chosen: [String] = []
 
   /// Directories of which the program may read nothing.

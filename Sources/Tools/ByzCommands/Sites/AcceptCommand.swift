@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzLaunch
+import ByzModels
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
@@ -29,8 +30,8 @@ struct AcceptCommand: Command {
       After an interruption or a reboot, repeat the command, also with the copy \(Membership.acceptedFile). It then \
       resumes without a question. The summary covers only this host's nodes.
 
-      Exit status: 64 if the proposal is refused or not accepted; 1 if its program fails here, or --wait has run out; \
-      otherwise 0, or that of launch.
+      Exit status: 64 if the proposal is refused or not accepted, or an option is wrong; 1 if its program fails \
+      here, or --wait has run out; otherwise 0, or that of launch.
       """)
 
   @Argument(help: "The file that the proposer has sent.", completion: .file(extensions: [Proposal.fileExtension]))
@@ -97,6 +98,7 @@ struct AcceptCommand: Command {
     var membership = try checkingUsage {
       try Membership(in: FileManager.default.currentDirectoryPath, isAdopting: adopt)
     }
+    let earlierChoices = membership.choices
     try checkingUsage { try host.update(&membership.choices, for: proposal.topology) }
     try checkingUsage(of: file) { try membership.check(proposal) }
     let topology = try checkingUsage { try membership.topology(of: proposal) }
@@ -104,10 +106,17 @@ struct AcceptCommand: Command {
     var admission = try Admission(membership.topologyPath, sandbox, site: membership.choices.site)
     admission.choices = membership.choices
     membership.choices.selectLedger()
+    if membership.choices.ledger != nil { _ = try checkingUsage { try Ledger.current() } }
+    let grants = try admission.allGrants()
     let isNew = !membership.isCurrent(proposal)
-    if isNew { try review(proposal, as: topology, in: membership, granting: admission.allGrants()) }
+    if isNew {
+      try checkRuns(for: proposal, as: topology, in: membership)
+      try review(proposal, as: topology, in: membership, granting: grants)
+    }
     try membership.unpack(proposal, for: topology)
-    if isNew, !noTrial { try say(tryProgram(of: topology, in: membership, admission)) }
+    if isNew || membership.choices != earlierChoices, !noTrial {
+      try say(tryProgram(of: topology, in: membership, admission))
+    }
     let publicKeys = try checkingUsage { try membership.accept(proposal, as: topology) }
     try admission.storeGrants()
     if let publicKeys {
@@ -122,6 +131,14 @@ struct AcceptCommand: Command {
     }
     try require(keyless.isEmpty, "\(file) is accepted, but cannot be launched until \(next)")
     return try launch(proposal, in: membership, after: condition)
+  }
+
+  /// Accepting a proposal gives up the previous one, so all that could prevent its launch is checked before.
+  private func checkRuns(for proposal: Proposal, as topology: Topology, in membership: Membership) throws {
+    if start.launch { _ = try checkingUsage(membership.servingProcesses) }
+    guard let run = try StoppedRun(ifAnyIn: membership.run(of: proposal)) else { return }
+    try checkContinuation(ofSites: run.topology, to: topology)
+    try run.checkSteps(of: topology)
   }
 
   // MARK: - The question
@@ -139,15 +156,22 @@ struct AcceptCommand: Command {
     let own = try topology.nodes(ofSite: membership.choices.site)
     let others = topology.hostNames(of: topology.quorums.nodeIDs.filter { !own.contains($0) })
     let needsCall = proposal.keylessNodes.isEmpty && !review.memberChanges.isEmpty && !others.isEmpty
-    var lines = ["\(file) proposes \(proposal.subject)"] + review.alarms + [""] + review.lines
-    if let previous, previous.runID != proposal.runID, membership.hasStarted(previous),
-      membership.run(of: previous).readSummary()?.outcome != .completed
-    {
-      lines.append("warning: the run \(previous.runID) is not completed here, and will no longer resume")
+    var alarms = review.alarms
+    if previous == nil, membership.hasAcceptedAny {
+      alarms = ["WARNING: \(Membership.acceptedFile) is not what you accepted last, so no change can be pointed out"]
+    }
+    var lines = ["\(file) proposes \(proposal.subject)"] + alarms + [""] + review.lines
+    if let previous, previous.keylessNodes.isEmpty, proposal.keylessNodes.isEmpty {
+      let isCompleted = membership.run(of: previous).readSummary()?.outcome == .completed
+      if previous.runID != proposal.runID, !isCompleted {
+        lines.append("warning: the run \(previous.runID) is not completed here, and will no longer resume")
+      } else if previous.runID == proposal.runID, isCompleted {
+        lines.append("warning: continuing replaces the result in runs/\(previous.runID), so export that first")
+      }
     }
     lines += [""] + topology.ownChoices(of: own, since: proposal.topology).components(separatedBy: "\n")
     if grants != Grants() { lines.append("  the program may also use \(grants.text)") }
-    lines += [""] + review.alarms
+    lines += [""] + alarms
     if needsCall, !membership.confirmedMembers.isEmpty {
       lines += ["WARNING: the members have changed since your last call:"] + review.memberChanges
     }
@@ -188,7 +212,7 @@ struct AcceptCommand: Command {
   private func launch(_ proposal: Proposal, in membership: Membership, after condition: StartCondition) throws -> Int32
   {
     let hasStarted = membership.hasStarted(proposal)
-    try checkingUsage { try membership.claim(endsServing: !hasStarted) }
+    try checkingUsage { try membership.claim(ending: hasStarted ? [] : membership.servingProcesses()) }
     var options = try LaunchOptions.parse([])
     options.terminal = terminal
     options.views = views
@@ -196,7 +220,11 @@ struct AcceptCommand: Command {
     options.noRestart = start.noRestart
     options.code.sandbox = sandbox
     let directory = membership.run(of: proposal)
-    let previous = try access(directory.topology, F_OK) == 0 ? StoppedRun(in: directory) : nil
+    let previous = try StoppedRun(ifAnyIn: directory)
+    // A service would repeat it for ever.
+    try require(
+      !hasStarted || directory.readSummary()?.outcome != .diverged,
+      "the model of the run \(proposal.runID) has diverged; it needs a new proposal")
     let path = membership.topologyPath
     if let summary = try previous?.completedSummary(for: options.overrides.read(path), options) {
       return try terminal.report(summary, directory)
@@ -205,7 +233,16 @@ struct AcceptCommand: Command {
     var launch = RunLaunch(
       topologyPath: path, start: previous.map { .stopped($0) } ?? .new(destination), shell: nil, options: options,
       site: membership.choices.site)
-    if !hasStarted { launch.wait = RunLaunch.Wait(condition: condition, limit: start.wait.map { .seconds($0) }) }
+    if !hasStarted, try condition.needsOthers(than: proposal.topology.nodes(ofSite: membership.choices.site)) {
+      launch.wait = RunLaunch.Wait(condition: condition, limit: start.wait.map { .seconds($0) })
+    }
     return try launch.run()
+  }
+}
+
+extension StoppedRun {
+  fileprivate init?(ifAnyIn directory: RunDirectory) throws {
+    guard access(directory.topology, F_OK) == 0 else { return nil }
+    try self.init(in: directory)
   }
 }

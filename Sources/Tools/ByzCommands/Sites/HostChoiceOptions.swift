@@ -38,7 +38,7 @@ struct HostChoiceOptions: ParsableArguments {
     help: ArgumentHelp("Restart a program that computes one step for longer.", valueName: "[node=]milliseconds"))
   var stepLimitMs: [String] = []
 
-  @Option(help: ArgumentHelp("The privacy ledger of this host's data.", valueName: "name"))
+  @Option(help: ArgumentHelp("The privacy ledger of this host's data, in place of BYZSGD_LEDGER.", valueName: "name"))
   var ledger: String?
 
   /// Replaces those of `choices` for which there is an option.
@@ -46,7 +46,7 @@ struct HostChoiceOptions: ParsableArguments {
     choices.site = try unwrap(
       site ?? choices.site,
       "say with --site which host this is: \(topology.hostNames(of: topology.quorums.nodeIDs).joined(separator: ", "))")
-    choices.ledger = ledger ?? choices.ledger
+    if let ledger { choices.ledger = ledger == "none" ? nil : ledger }
     let given: KeyValuePairs<HostChoices.Field, [String]> = [
       .data: data, .bind: bind, .proxy: proxy, .address: address, .processes: processes, .stepLimit: stepLimitMs,
     ]

@@ -60,7 +60,7 @@ struct ProposeCommand: Command {
     let id = previous?.runID ?? file.map { runName(ofProgram: $0) } ?? described.runName
     try require(RunName.isGood(id), "'\(id.shown())' cannot be the id of a run; use letters, digits, '.', '_' and '-'")
     described.runID = id
-    if let previous { try checkContinuation(from: previous.topology, to: described) }
+    if let previous { try checkContinuation(ofSites: previous.topology, to: described) }
     let proposal = try checkingUsage { try Proposal(of: described, at: topology, continuing: previous) }
     let path = file ?? "\(id).\(Proposal.fileExtension)"
     try replaceFile(at: path, with: Data(proposal.bytes))
@@ -101,4 +101,14 @@ extension Proposal {
   var subject: String { continuesRun ? "to continue the run \(runID)" : "the new run \(runID)" }
 
   var fingerprintLine: String { "fingerprint: \(Terms.grouped(fingerprint))" }
+}
+
+/// - Throws: `UsageFailure` if sites that have run `previous` cannot continue that run with `next`.
+func checkContinuation(ofSites previous: Topology, to next: Topology) throws {
+  let isSameModel = next.seed == previous.seed && next.model.tensors == previous.model.tensors
+  let problem =
+    isSameModel
+    ? MemberChange(from: previous, to: next, usesHosts: false, isOfOneSite: true)?.problem
+    : "its seed and the shapes of its model must stay the same"
+  try require(problem == nil, "the run \(previous.runName) cannot continue like this: \(problem ?? "")")
 }

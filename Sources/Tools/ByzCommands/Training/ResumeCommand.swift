@@ -71,7 +71,7 @@ struct StoppedRun {
         try directory.readTopology(overriding: self.overrides(with: options.assignments), faults: overrides.faults)
       }
     // The model of a new topology may be unknown until its program has run.
-    if wanted.isDescribed { try checkContinuation(from: topology, to: wanted) }
+    if wanted.isDescribed { try checkContinuation(with: wanted) }
     if let summary = try completedSummary(for: wanted, options) {
       return try options.terminal.report(summary, directory)
     }
@@ -116,6 +116,16 @@ struct StoppedRun {
     return summary
   }
 
+  /// - Throws: `UsageFailure` if the nodes of `wanted` would reject the checkpoints of this run.
+  func checkContinuation(with wanted: Topology) throws {
+    try require(
+      wanted.seed == topology.seed,
+      "the run has seed \(topology.seed), which cannot be changed; omit --set seed, and keep it in a new topology")
+    try require(
+      wanted.model.tensors == topology.model.tensors,
+      "the model of a run cannot be changed; omit options that set the field model, and keep it in a new topology")
+  }
+
   /// - Throws: `UsageFailure` if the run has checkpoints beyond the last step of `wanted`.
   func checkSteps(of wanted: Topology) throws {
     // Copies from other hosts may be false, so more than f of them are needed. The hosts check their own files.
@@ -127,14 +137,4 @@ struct StoppedRun {
       throw UsageFailure(description: "\(failures[0])")
     }
   }
-}
-
-/// - Throws: `UsageFailure` if the nodes of `wanted` would reject the checkpoints of a run with `topology`.
-func checkContinuation(from topology: Topology, to wanted: Topology) throws {
-  try require(
-    wanted.seed == topology.seed,
-    "the run has seed \(topology.seed), which cannot be changed; omit --set seed, and keep it in a new topology")
-  try require(
-    wanted.model.tensors == topology.model.tensors,
-    "the model of a run cannot be changed; omit options that set the field model, and keep it in a new topology")
 }

@@ -30,7 +30,8 @@ package struct Membership {
   package init(in directory: String, isAdopting: Bool = false) throws(Failure) {
     self.directory = directory
     self.isAdopting = isAdopting
-    let saved = OwnKeys.saved(for: "\(directory)/keys")
+    // Without the keys, the user has begun again.
+    let saved = isDirectory("\(directory)/keys") ? OwnKeys.saved(for: "\(directory)/keys") : nil
     record = saved ?? OwnKeys()
     guard saved == nil, !isAdopting else { return }
     if !keys.entries.isEmpty || isLink(keys.path) { throw Self.refusal(of: keys.path) }
@@ -65,6 +66,8 @@ package struct Membership {
     (try? Proposal(at: "\(directory)/\(Self.acceptedFile)")).flatMap { isCurrent($0) ? $0 : nil }
   }
 
+  package var hasAcceptedAny: Bool { !record.accepted.isEmpty }
+
   /// The sites, hosts, addresses and keys of the last call that the user has confirmed, as in `Proposal.memberLines`.
   package var confirmedMembers: [String] { record.confirmedMembers }
 
@@ -80,6 +83,12 @@ package struct Membership {
           + Self.acceptedFile)
     }
     if record.runs.contains(proposal.runID) {
+      // The review shows the difference from the last proposal, which says nothing about an earlier run.
+      guard record.runs.last == proposal.runID else {
+        throw Failure(
+          description: "you have accepted later runs since \(proposal.runID), so it cannot continue. The proposer must "
+            + "give a new run another name, and can start it from an exported model with initial_model")
+      }
       if proposal.continuesRun { return }
       throw Failure(
         description: "you have accepted another proposal for the run \(proposal.runID). The proposer must give a new "
@@ -105,7 +114,14 @@ package struct Membership {
     var moved = proposal.topology.movingProgram(to: programDirectory(for: proposal))
     moved.initialModel = proposal.initialModelHash.map { "\(directory)/\(Terms.name(ofInitialModel: $0))" }
     let text = try choices.applied(to: moved, unusedData: "\(directory)/data").yaml
-    return try TopologyDraft(yaml: text, file: "the topology with your options").topology.placing([:], security: .curve)
+    let origin = "the topology with this host's options"
+    do {
+      let topology = try TopologyDraft(yaml: text, file: origin).topology.placing([:], security: .curve)
+      try Terms.checkUseBySites(of: topology, at: origin)
+      return topology
+    } catch {
+      throw Failure(description: "\(error)\nTo take back an earlier option, repeat it with the value none")
+    }
   }
 
   /// The first directory that has exactly the proposed program, or does not exist.
@@ -140,27 +156,38 @@ package struct Membership {
 
   /// Records that the user has accepted `proposal`, and creates the keys that this host's nodes lack.
   ///
+  /// One that lacks keys cannot be launched, so it does not replace one that can.
+  ///
   /// - Parameter topology: the result of `topology(of:)`.
   /// - Returns: the file with this host's public keys; nil if the proposal has them.
   /// - Precondition: if the proposal has all keys, the user has confirmed its members in a call.
   package mutating func accept(_ proposal: Proposal, as topology: Topology) throws -> String? {
     let nodes = try topology.nodes(ofSite: choices.site)
     let publicKeys = try makeKeys(of: nodes)
-    try replaceFile(at: topologyPath, with: Data(topology.yaml.utf8))
-    try replaceFile(at: "\(directory)/\(Self.acceptedFile)", with: Data(proposal.bytes))
-    if !isCurrent(proposal) { record.accepted.append(proposal.fingerprint) }
-    if proposal.keylessNodes.isEmpty {
-      let terms = try Terms(of: topology, at: topologyPath)
-      try terms.save(in: keys.path)
-      record.terms = terms.value
-      record.runs.insert(proposal.runID)
-      record.confirmedMembers = try proposal.memberLines()
+    if proposal.keylessNodes.isEmpty || record.runs.isEmpty {
+      try makeCurrent(proposal, as: topology)
+    } else {
+      try record.save(for: keys.path)
     }
-    try record.save(for: keys.path)
     guard let site = choices.site, nodes.contains(where: proposal.keylessNodes.contains) else { return nil }
     let path = "\(directory)/\(site.pathNames.joined(separator: "-")).pub"
     try replaceFile(at: path, with: Data(PublicKeyFile(site: site, keys: publicKeys).text.utf8))
     return path
+  }
+
+  private mutating func makeCurrent(_ proposal: Proposal, as topology: Topology) throws {
+    let terms = try proposal.keylessNodes.isEmpty ? Terms(of: topology, at: topologyPath) : nil
+    if !isCurrent(proposal) { record.accepted.append(proposal.fingerprint) }
+    if let terms {
+      record.terms = terms.value
+      if record.runs.last != proposal.runID { record.runs.append(proposal.runID) }
+      record.confirmedMembers = try proposal.memberLines()
+    }
+    // The record comes first: after a crash, repeating the command then writes the rest without a question.
+    try record.save(for: keys.path)
+    try replaceFile(at: "\(directory)/\(Self.acceptedFile)", with: Data(proposal.bytes))
+    try replaceFile(at: topologyPath, with: Data(topology.yaml.utf8))
+    try terms?.save(in: keys.path)
   }
 
   private mutating func makeKeys(of nodes: [NodeID]) throws -> [NodeID: PublicKey] {
@@ -186,24 +213,27 @@ package struct Membership {
     OwnRun.saved(for: run(of: proposal).path).map { $0.terms == record.terms } ?? false
   }
 
-  /// Makes this process the only launcher in the directory.
+  /// The processes of this host's nodes that only serve a result.
   ///
-  /// - Parameter endsServing: whether to end the nodes that only serve the result of an earlier proposal.
-  /// - Throws: if a node still trains, or another launcher stays.
-  package func claim(endsServing: Bool) throws {
-    var hasEndedNodes = false
-    for name in endsServing ? UntrustedDirectory.names(at: "\(directory)/runs", beneath: directory) : [] {
+  /// - Throws: if a node still trains.
+  package func servingProcesses() throws -> [ProcessHandle] {
+    try UntrustedDirectory.names(at: "\(directory)/runs", beneath: directory).flatMap { name -> [ProcessHandle] in
       let run = RunDirectory(path: "\(directory)/runs/\(name)")
       let running = run.presentNodes.filter { run.lock(of: $0).isHeld }
-      guard run.site != nil, !running.isEmpty else { continue }
+      guard run.site != nil, !running.isEmpty else { return [] }
       try run.checkEnded(running, in: run.readTopology())
-      let processes = try running.compactMap(run.process)
-      // A node may end by itself meanwhile.
-      for process in processes { try? process.send(signal: SIGTERM) }
-      for process in processes { _ = process.waitForEnd(milliseconds: Int32(ChildProcess.saveTimeout)) }
-      hasEndedNodes = true
+      return try running.compactMap(run.process)
     }
-    guard try FileLock(path: "\(directory)/.launcher").take(timeout: .seconds(hasEndedNodes ? 60 : 3)) else {
+  }
+
+  /// Ends `processes`, and makes this process the only launcher in the directory.
+  ///
+  /// - Throws: if another launcher stays.
+  package func claim(ending processes: [ProcessHandle]) throws {
+    // A node may end by itself meanwhile.
+    for process in processes { try? process.send(signal: SIGTERM) }
+    for process in processes { _ = process.waitForEnd(milliseconds: Int32(ChildProcess.saveTimeout)) }
+    guard try FileLock(path: "\(directory)/.launcher").take(timeout: .seconds(processes.isEmpty ? 3 : 60)) else {
       throw Failure(description: "another \(executableName) accept --launch runs in this directory; stop it first")
     }
   }

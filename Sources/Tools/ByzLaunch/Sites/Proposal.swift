@@ -30,7 +30,7 @@ package struct Proposal {
   private let entries: [String: ArraySlice<UInt8>]
 
   private enum Entry {
-    /// The fingerprint of an earlier proposal, whose run this one continues.
+    /// Marks a continuation. It has the earlier proposal's fingerprint, so that a return to earlier terms is no replay.
     static let continues = "continues"
     static let initialModel = "initial-model"
     static let initialModelHash = "initial-model-hash"
@@ -46,6 +46,8 @@ package struct Proposal {
   /// Of a larger initial model, the file has only the hash.
   private static let maxInitialModelBytes = 100 << 20
   private static let maxLineBytes = 1000
+  /// For the topology and all Python files together. These are parsed and shown, which takes time.
+  private static let maxCodeBytes = 4 << 20
 
   /// The name of the run, and of its directory at each site.
   package var runID: String { topology.runName }
@@ -110,6 +112,7 @@ extension Proposal {
     var entries: [String: ArraySlice<UInt8>] = [:]
     var rest = body.dropFirst(heading.utf8.count)
     var previous = ""
+    var paths: Set<Substring> = []
     while !rest.isEmpty {
       let line = rest.prefix(maxLineBytes).prefix { $0 != UInt8(ascii: "\n") }
       let tail = rest.dropFirst(line.count)
@@ -124,11 +127,17 @@ extension Proposal {
         throw Failure(description: "the entry '\(name.shown())' is unknown, repeated, out of order, or a hidden file")
       }
       entries[name] = tail.dropFirst().prefix(size)
-      guard entries.count <= ProgramFiles.maxEntries + Entry.others.count else {
-        throw Failure(description: "its program has more than \(ProgramFiles.maxEntries) files")
+      // Each directory counts, as it does in a program's copy.
+      paths.formUnion(name.indices.filter { name[$0] == "/" }.map { name[..<$0] } + [name[...]])
+      guard paths.count <= ProgramFiles.maxEntries + Entry.others.count else {
+        throw Failure(description: "its program has more than \(ProgramFiles.maxEntries) files and directories")
       }
       rest = tail.dropFirst(size + 2)
       previous = name
+    }
+    let code = entries.filter { $0.key == Entry.topology || ["py", "toml"].contains($0.key.fileExtension) }
+    guard code.values.reduce(0, { $0 + $1.count }) <= maxCodeBytes else {
+      throw Failure(description: "its topology and code have more than \(maxCodeBytes >> 20) MiB, too much to review")
     }
     return entries
   }
@@ -197,7 +206,12 @@ extension Proposal {
     }
     for program in programs {
       try program.checkForSecrets(in: topology)
-      for file in program.files { entries[Entry.program + file.name] = file.contents }
+      for file in program.files {
+        guard file.name.utf8.allSatisfy({ 32...126 ~= $0 }) else {
+          throw Failure(description: "\(program.directory)/\(file.name): its name is not ASCII; rename it")
+        }
+        entries[Entry.program + file.name] = file.contents
+      }
     }
     if let model = topology.initialModel {
       entries[Entry.initialModelHash] = try InitialModel(of: topology).hash().map { Data($0.utf8) }

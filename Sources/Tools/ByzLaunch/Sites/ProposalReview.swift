@@ -6,7 +6,7 @@ import ByzTopology
 import Foundation
 
 /// What a user reads before accepting a proposal: all of it the first time, and later its whole difference from the
-/// one that was accepted last. Nothing is shortened, or a proposer could push a change out of sight.
+/// one that was accepted last. No list is shortened, or a proposer could push a change out of sight.
 package struct ProposalReview {
   /// The changes of the defence and of privacy. They are shown first, and again before the question.
   package private(set) var alarms: [String] = []
@@ -20,6 +20,9 @@ package struct ProposalReview {
     "protocol", "servers.byzantine", "workers.byzantine", "quorum.", "training.aggregation", "training.privacy",
     "training.momentum", "training.gradient_clip", "training.gather_every",
   ]
+
+  /// Of a larger file that is not code, only the hash is shown.
+  private static let maxShownBytes = 100_000
 
   /// - Parameters:
   ///   - previous: the proposal that was accepted last.
@@ -56,7 +59,10 @@ package struct ProposalReview {
       String(validating: file ?? [], as: UTF8.self).flatMap { $0.utf8.contains(0) ? nil : $0 }
     }
     return try names.flatMap { name -> [String] in
-      guard let after = text(of: new[name]) else { return ["=== \(name) is not text, and CANNOT BE SHOWN", ""] }
+      let isLargeData = !["py", "toml"].contains(name.fileExtension) && new[name]?.count ?? 0 > maxShownBytes
+      guard !isLargeData, let after = text(of: new[name]) else {
+        return ["=== \(name) is large or not text, and CANNOT BE SHOWN", ""]
+      }
       try Data((text(of: old[name]) ?? "").utf8).write(to: URL(filePath: "\(directory)/before"))
       try Data(after.utf8).write(to: URL(filePath: "\(directory)/after"))
       let result = try ChildProcess.run(["diff", "-a", "-u", "\(directory)/before", "\(directory)/after"])

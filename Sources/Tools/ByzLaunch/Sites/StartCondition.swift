@@ -18,6 +18,9 @@ package struct StartCondition {
     byzantineServers = topology.quorums.servers.byzantine
   }
 
+  /// Whether any node but those of `own` is needed.
+  package func needsOthers(than own: [NodeID]) -> Bool { !required.isSubset(of: own) }
+
   /// What this host still waits for, as in `server-1` or `worker-2 at server-3`; empty if it may start.
   ///
   /// - Parameter views: those of all nodes of this host.

@@ -58,14 +58,14 @@ import Testing
     #expect(try consortium.review(swapped).memberChanges.contains(line))
   }
 
-  /// A proposal that lacks a key needs no call, and the next one is shown as its difference from that.
+  /// A proposal that lacks a key needs no call, so it must not become the one with which the next is compared.
   @Test func slipsAnAddressThroughAProposalThatLacksAKey() throws {
     let swap = ["servers.nodes.0.address=tcp://gamma:7001"]
     let keyless = try consortium.propose("second", setting: swap) { $0.nodes[.worker(3)]?.publicKey = nil }
     try consortium.accept(keyless)
     let shown = try consortium.review(consortium.propose("second", setting: swap))
     let line = "+ server-0.address: \"tcp://gamma:7001\""
-    #expect(!shown.lines.contains(line))
+    #expect(shown.lines.contains(line))
     #expect(shown.memberChanges.contains(line))
   }
 
@@ -213,14 +213,34 @@ import Testing
   @Test(arguments: [true, false]) func replaysARunWithAChangedByte(isLatestRun: Bool) throws {
     if !isLatestRun { try consortium.accept(consortium.propose("second")) }
     let changed = try forgedProposal(["topology": first.topology.yaml.replacing("batch: 32", with: "batch: 33")])
-    #expect(refusal { try consortium.accept(changed) }.contains("accepted another proposal for the run first"))
+    let error = isLatestRun ? "accepted another proposal for the run first" : "accepted later runs since first"
+    #expect(refusal { try consortium.accept(changed) }.contains(error))
   }
 
-  @Test func replaysARunAsItsContinuation() throws {
-    try consortium.accept(consortium.propose("second", setting: ["training.aggregation=average"]))
-    let replayed = try forgedProposal(["continues": first.fingerprint, "topology": first.topology.yaml])
-    #expect(try !consortium.membership().isCurrent(replayed))
-    #expect(try consortium.review(replayed).alarms.contains("+ training.aggregation: median"))
+  /// Compared with `second`, only the id changes, but `first` would continue without its defence.
+  @Test func continuesAnEarlierRunUnderTheTermsOfALaterOne() throws {
+    let weak = ["training.aggregation=average"]
+    try consortium.accept(consortium.propose("second", setting: weak))
+    let text = try consortium.propose("first", setting: weak).topology.yaml
+    let continuation = try forgedProposal(["continues": first.fingerprint, "topology": text])
+    #expect(refusal { try consortium.accept(continuation) }.contains("accepted later runs since first"))
+  }
+
+  @Test func endsARunWithAProposalThatCannotBeLaunched() throws {
+    try consortium.accept(consortium.propose("second") { $0.nodes[.worker(3)]?.publicKey = nil })
+    #expect(try consortium.membership().current?.fingerprint == first.fingerprint)
+  }
+
+  // MARK: - The host's time
+
+  @Test func nestsFilesInManyDirectories() {
+    let names = (0..<10).map { "program/\($0)/" + String(repeating: "a/", count: 300) + "file" }
+    #expect(refusal { try forge(adding: names) }.contains("more than 2000 files and directories"))
+  }
+
+  @Test func sendsMoreCodeThanCanBeRead() {
+    let entries = ["program/model.py": String(repeating: "\n", count: 4 << 20), "topology": first.topology.yaml]
+    #expect(refusal { try forgedProposal(entries) }.contains("too much to review"))
   }
 
   // MARK: - The shown difference
@@ -250,7 +270,7 @@ import Testing
     let headings = try review(from: before, to: after).lines.filter { $0.hasPrefix("===") }
     let expected = [
       "=== empty.py is new", "=== parts is removed", "=== parts/leak.py is new",
-      "=== table.bin is not text, and CANNOT BE SHOWN",
+      "=== table.bin is large or not text, and CANNOT BE SHOWN",
     ]
     #expect(headings == expected)
   }

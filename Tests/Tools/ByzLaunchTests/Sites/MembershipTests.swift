@@ -30,6 +30,14 @@ import Testing
     #expect(try consortium.terms(at: "alpha").value == consortium.terms().value)
   }
 
+  /// A server gets the arguments of its site's worker, unless it has options of its own.
+  @Test func aTimeLimitDoesNotChangeTheTermsOfAFlowerApp() throws {
+    let app = ["model={flower: app, tensors: {w: [2]}}", "workers.nodes.1.node_config={ward: 3}"]
+    let proposed = try consortium.topology(setting: app)
+    let limited = proposed.with { $0.nodes[.server(1)]?.program.stepLimitMilliseconds = 90_000 }
+    #expect(limited.termLines == proposed.termLines)
+  }
+
   @Test func choicesApplyToLaterProposals() throws {
     try consortium.exchangeKeys()
     let choices: [HostChoices.Field: String] = [
