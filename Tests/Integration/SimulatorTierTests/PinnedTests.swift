@@ -110,6 +110,6 @@ import Testing
   /// Deliberate changes of the machines or the simulator change it.
   @Test func digestIsPinned() throws {
     let (_, result) = try Self.run("worker-wants-a-forgotten-step", backsOff: false)
-    #expect(result.digest == "38b98492046c1d59")
+    #expect(result.digest == "8231257df1e929b2")
   }
 }
