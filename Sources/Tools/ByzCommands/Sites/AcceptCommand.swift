@@ -110,7 +110,7 @@ struct AcceptCommand: Command {
     let grants = try admission.allGrants()
     let isNew = !membership.isCurrent(proposal)
     if isNew {
-      try checkRuns(for: proposal, as: topology, in: membership)
+      try checkLaunch(of: proposal, as: topology, in: membership)
       try review(proposal, as: topology, in: membership, granting: grants)
     }
     try membership.unpack(proposal, for: topology)
@@ -134,8 +134,10 @@ struct AcceptCommand: Command {
   }
 
   /// Accepting a proposal gives up the previous one, so all that could prevent its launch is checked before.
-  private func checkRuns(for proposal: Proposal, as topology: Topology, in membership: Membership) throws {
+  private func checkLaunch(of proposal: Proposal, as topology: Topology, in membership: Membership) throws {
     if start.launch { _ = try checkingUsage(membership.servingProcesses) }
+    let missing = membership.choices.dataPaths.first { !isDirectory($0) }
+    try require(missing == nil || noTrial, "--data: there is no directory \(missing ?? "")")
     guard let run = try StoppedRun(ifAnyIn: membership.run(of: proposal)) else { return }
     try checkContinuation(ofSites: run.topology, to: topology)
     try run.checkSteps(of: topology)
@@ -184,10 +186,10 @@ struct AcceptCommand: Command {
       ]
     }
     try say(lines)
-    try getAnswer(about: proposal, needsCall: needsCall)
+    try getAnswer(about: proposal, as: membership.choices.site ?? "", needsCall: needsCall)
   }
 
-  private func getAnswer(about proposal: Proposal, needsCall: Bool) throws {
+  private func getAnswer(about proposal: Proposal, as site: String, needsCall: Bool) throws {
     guard answer.yes == nil else {
       return try require(answer.compared || !needsCall, "not accepted: once you have compared it, add --compared")
     }
@@ -195,9 +197,13 @@ struct AcceptCommand: Command {
       isatty(STDIN_FILENO) == 1 && isatty(terminal.json ? STDERR_FILENO : STDOUT_FILENO) == 1,
       "not accepted, since there is no terminal to ask on. If you have read all of this, and accept it, add --yes "
         + proposal.fingerprint + (needsCall ? ", and after the call --compared" : ""))
-    let question = needsCall ? "Do all of them have this fingerprint, and do you accept?" : "Do you accept?"
-    try say(["\(question) Type yes or no:"])
-    try require(readLine()?.trimmingCharacters(in: .whitespaces) == "yes", "not accepted; nothing has changed")
+    let condition = needsCall ? "Do all of them have this fingerprint, and do" : "Do"
+    var reply: String?
+    repeat {
+      try say(["\(condition) you accept, as \(site)? Type yes or no:"])
+      reply = readLine()?.trimmingCharacters(in: .whitespaces)
+    } while ![nil, "yes", "no"].contains(reply)
+    try require(reply == "yes", "not accepted; nothing has changed")
   }
 
   /// Prints lines that a proposer may have written. With `--json`, standard output is only for the summary.

@@ -63,6 +63,12 @@ struct ProposeCommand: Command {
     if let previous { try checkContinuation(ofSites: previous.topology, to: described) }
     let proposal = try checkingUsage { try Proposal(of: described, at: topology, continuing: previous) }
     let path = file ?? "\(id).\(Proposal.fileExtension)"
+    // A forgotten --set would otherwise show only at the partners.
+    if let earlier = previous ?? (try? Proposal(at: path)), case let lines = try proposal.changes(since: earlier),
+      !lines.isEmpty
+    {
+      note((["the changes since the earlier proposal:"] + lines.map(\.sanitized)).joined(separator: "\n"))
+    }
     try replaceFile(at: path, with: Data(proposal.bytes))
     for warning in proposal.topology.warnings + proposal.topology.toleranceWarnings { note("warning: \(warning)") }
     return try finish(printing: "\(path) proposes \(proposal.subject)\n\(nextStep(for: proposal))\n")

@@ -73,8 +73,14 @@ package struct Membership {
 
   /// - Throws: if `proposal` must not be accepted here, whatever the user answers.
   package func check(_ proposal: Proposal) throws {
-    for node in try proposal.topology.nodes(ofSite: choices.site) {
-      try checkKey(of: node, listed: proposal.topology.nodes[node]?.publicKey)
+    let topology = proposal.topology
+    let own = try topology.nodes(ofSite: choices.site)
+    for node in own { try checkKey(of: node, listed: topology.nodes[node]?.publicKey) }
+    if let node = topology.quorums.nodeIDs.first(where: { !own.contains($0) && keys.holdsSecretKey(of: "\($0)") }) {
+      throw Failure(
+        description: "\(RunDirectory.shown(keys.file(of: "\(node)"))) is here, but \(node) belongs to "
+          + "\(topology.hostNames(of: [node]).joined()). If that is right, delete this key and any .pub file that "
+          + "you have made for it, and tell the proposer if you have sent that")
     }
     if isCurrent(proposal) { return }
     guard !record.accepted.contains(proposal.fingerprint) else {

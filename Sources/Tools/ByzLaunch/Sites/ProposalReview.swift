@@ -31,7 +31,7 @@ package struct ProposalReview {
   package init(of proposal: Proposal, since previous: Proposal?, confirmed: [String]) throws {
     let topology = proposal.topology
     let sealed = try proposal.sealedProgram()
-    let changes = try changedLines(from: previous?.reviewedLines() ?? [], to: proposal.reviewedLines())
+    let changes = try proposal.changes(since: previous)
     memberChanges = try changedLines(from: confirmed, to: proposal.memberLines())
     if let previous {
       alarms = changes.filter { line in Self.guardedFields.contains(where: line.dropFirst(2).hasPrefix) }
@@ -104,13 +104,18 @@ extension Proposal {
     return try topology.fieldLines().filter { $0.starts(with: field) }
   }
 
+  /// The fields and files that differ from those of `previous`, in the form of `changedLines`.
+  package func changes(since previous: Proposal?) throws -> [String] {
+    try changedLines(from: previous?.reviewedLines() ?? [], to: reviewedLines())
+  }
+
   /// The paragraphs on what the run tolerates and costs.
   fileprivate var consequences: [String] {
     TopologyReport(topology, file: "").protection.components(separatedBy: "\n\n")
   }
 
   /// A line for each field that a proposer can choose, and for each file.
-  fileprivate func reviewedLines() throws -> [String] {
+  private func reviewedLines() throws -> [String] {
     let fixed = ["data.path: ", "initial_model: ", "security: ", "simulation."]
     let fields = try topology.fieldLines().filter { !fixed.contains(where: $0.hasPrefix) }
     let files = program.map { "program/\($0.yamlScalar): SHA-256 \(sha256(of: Array($1)).hexadecimal)" }.sorted()

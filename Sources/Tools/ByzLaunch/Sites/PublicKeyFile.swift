@@ -65,7 +65,7 @@ extension PublicKeyFile {
         if let other = known[node] {
           throw Failure(
             description: "\(name) and \(other.source) have different keys for \(node); ask \(file.site.shown()) which "
-              + "one it has now, and remove the other")
+              + "one it has now. To replace one in the topology, first delete that public_key there")
         }
         if let (owner, other) = known.first(where: { $0.value.key.linkKey == key.linkKey }) {
           throw Failure(

@@ -83,6 +83,14 @@ import Testing
     #expect(KeyDirectory(path: root["beta/ward/keys"]).entries == ["worker-1.secret"])
   }
 
+  @Test func aHostThatHasNamedTheWrongSiteMustGiveUpItsKeys() throws {
+    let proposal = try consortium.propose("first")
+    try consortium.accept(proposal)
+    var host = try consortium.membership()
+    host.choices.site = "gamma"
+    #expect(refusal { try host.check(proposal) }.contains("server-1.secret is here, but server-1 belongs to beta"))
+  }
+
   @Test func anArchiveCannotSupplySecretKeys() throws {
     let proposal = try consortium.propose("first")
     let received = KeyDirectory(path: root["received"])
