@@ -11,9 +11,10 @@ import Foundation
 
 /// Decides for every command whether and how a program runs, before any of its code does.
 ///
-/// A program is *proposed* if `byzsgd accept` has unpacked it, or if the command has `--sandbox` or finds a site's keys.
-/// So is one that came in loose files, with a topology that names other hosts or sites and of which this account has no
-/// `Authorship`. It then runs from a sealed copy, in a sandbox. Any other program is the user's own, and runs as it is.
+/// A program is *proposed* if `byzsgd accept` has unpacked it, or if the command has `--sandbox` or finds a site's
+/// keys. So is one that came in loose files, with a topology that names other hosts or sites and of which this account
+/// has no `Authorship`. It then runs from a sealed copy, in a sandbox. Any other program is the user's own, and runs as
+/// it is.
 ///
 /// | command | calls | which checks |
 /// | --- | --- | --- |

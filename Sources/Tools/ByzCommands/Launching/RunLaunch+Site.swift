@@ -31,8 +31,8 @@ extension RunLaunch {
     for node in nodes {
       try require(
         !RestartRecord.mayHaveSigned(in: keys.signingRecords(of: "\(node)"), run: topology.digestText),
-        "\(node) has already signed vectors of the run \(topology.runName), and signing its steps again would look like "
-          + "an attack. Restore the directory runs/\(topology.runName), or ask for a proposal with another name")
+        "\(node) has already signed vectors of the run \(topology.runName), and signing its steps again would look "
+          + "like an attack. Restore runs/\(topology.runName), or ask for a proposal with another name")
     }
   }
 }

@@ -182,7 +182,8 @@ struct AcceptCommand: Command {
       lines += [
         "Only this value shows that the proposer has not replaced your partners' keys or addresses.",
         "Compare all its digits with every other host: \(others.joined(separator: ", ")).",
-        "Use a channel on which you know the speaker, such as a call. A value that a third site passes on proves nothing.",
+        "Use a channel on which you know the speaker, such as a call.",
+        "A value that a third site passes on proves nothing.",
       ]
     }
     try say(lines)

@@ -54,7 +54,7 @@ extension PublicKeyFile {
     }
   }
 
-  /// Adds the keys in `files` to the topology at `path`. It replaces none, and writes nothing unless all are acceptable.
+  /// Adds the keys in `files` to the topology at `path`. It replaces none, and writes nothing after an error.
   package static func add(_ files: [String], toTopologyAt path: String) throws {
     let draft = try TopologyDraft(file: path)
     var known = draft.topology.nodes.compactMapValues(\.publicKey).mapValues { (key: $0, source: path) }
