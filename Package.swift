@@ -153,7 +153,7 @@ let quickTests: [Target] = [
   tests("Runtime/ByzWireTests", uses: machines + ["ByzTransport"]),
   tests("Runtime/ByzTopologyTests", uses: runs + ["ByzNode", "ByzReport"]),
   tests("Runtime/ByzMetricsTests", uses: training + ["ByzMetrics"]),
-  tests("Runtime/ByzRunStoreTests", uses: runs + ["ByzReport"]),
+  tests("Runtime/ByzRunStoreTests", uses: runs + ["ByzReport"], exclude: ["Certified"]),
   tests("Runtime/ByzNodeTests", uses: runs + ["ByzNode"]),
   tests("Runtime/ByzSimulationTests", uses: runtime + ["ByzSwarm"]),
   tests("Tools/ByzReportTests", uses: runs + ["ByzReport"]),

@@ -59,7 +59,10 @@ extension Topology {
 
   /// The text that `digest` hashes: a line for each value. Numbers have the fewest digits that restore the same bits,
   /// on every platform.
-  var digestInput: String {
+  ///
+  /// Certificates contain this text. Their checks rely on its first line, and on those of the run's id, the servers and
+  /// the keys, so every format must spell these alike.
+  package var digestInput: String {
     var lines =
       ["byzsgd topology \(Self.formatVersion)", "run id '\(runID ?? "")'", "seed \(seed)"] + model.digestInput
     lines.append("protocol \(protocolKind)")

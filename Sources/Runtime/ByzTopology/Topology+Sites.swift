@@ -92,12 +92,20 @@ extension Topology {
   ///
   /// These are all that affect a real run, except those that describe a host: paths, addresses, proxies, processes and
   /// time limits.
-  package var termLines: [String] {
-    let members = quorums.nodeIDs.map { id in
+  package var termLines: [String] { settingTerms + memberTerms }
+
+  /// The terms of each node. Certificates lack them, since they name the sites and their arguments. Their checks take
+  /// them from the topology instead, so every format must spell them alike.
+  package var memberTerms: [String] {
+    quorums.nodeIDs.map { id in
       let node = nodes[id] ?? NodePlacement()
       return "\(id) site \((node.resolvedSite ?? "").debugDescription) key \(node.publicKey?.description ?? "none") "
         + "work \(node.workShare ?? 1) arguments \(programOptions(of: id).arguments)"
     }
+  }
+
+  /// The terms of the whole run.
+  package var settingTerms: [String] {
     // The digest covers seed, protocol, rule and bounds. They are repeated so that a reader can find a difference.
     let bounds = "byzantine \(quorums.servers.byzantine) servers, \(quorums.workers.byzantine) workers"
     let header = [
@@ -106,6 +114,6 @@ extension Topology {
     let quorum = (quorumLines + ProtocolSettings.fields.yaml(of: settings)).map { "quorum.\($0)" }
     let settings = ["aggregation \(portableRule)", bounds] + trainingLines.map { "training.\($0)" } + quorum
     let code = code().map { "\($0.field) \($0.name.debugDescription)" } + scriptLines
-    return header + settings + code + members
+    return header + settings + code
   }
 }

@@ -38,9 +38,11 @@ import Testing
     return SignedStatement(statement, signature: run.key(of: .server(server)).sign(text))
   }
 
-  private func certificate(_ signatures: [SignedStatement], generation: Int = 0, run: [UInt8]? = nil) -> Certificate {
+  private func certificate(_ signatures: [SignedStatement], generation: Int = 0, of other: Topology? = nil)
+    -> Certificate
+  {
     Certificate(
-      run: run ?? topology.digest, generation: generation,
+      settings: (other ?? topology).digestInput, generation: generation,
       signatures: Dictionary(uniqueKeysWithValues: signatures.map { ($0.statement.author, $0.signature) }))
   }
 
@@ -108,7 +110,7 @@ import Testing
     let other = try run.topology(named: "first-run", model: Self.model())
     let signatures = (0..<5).map { signature(by: $0, of: hostile, in: other) }
     #expect(try check(hostile, certificate(signatures)).signedBy.isEmpty)
-    let whole = try check(hostile, certificate(signatures, run: other.digest))
+    let whole = try check(hostile, certificate(signatures, of: other))
     #expect(whole.outcome == .notCertified)
     #expect(whole.reason.hasPrefix("the certificate is of a run whose topology has the digest \(other.digestText)"))
     #expect(CertificateCheck(ofFileAt: path, in: other).outcome == .certified)

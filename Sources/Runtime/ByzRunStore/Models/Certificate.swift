@@ -9,17 +9,22 @@ import Foundation
 /// The model's hash is no part of it, so that a reader must compute that from the file.
 /// Documentation/reference/model-files.md defines the format.
 package struct Certificate: Equatable {
-  /// The digest of the run's topology.
-  let run: [UInt8]
+  /// The text that the digest of the run's topology hashes. Another version of this program may derive another text
+  /// from the same topology.
+  let settings: String
   let generation: Int
   /// By server.
   package let signatures: [NodeID: [UInt8]]
   /// Nil if one person has run all nodes.
   var terms: SignedTerms?
 
+  /// The digest of the run's topology.
+  var run: [UInt8] { sha256(of: settings) }
+
   /// The servers whose signature is valid for the model with `hash`, under the keys of `topology`.
   func signers(ofModel hash: Statement.Hash, in topology: Topology) -> [NodeID] {
-    topology.quorums.serverIDs.filter { server in
+    let run = run
+    return topology.quorums.serverIDs.filter { server in
       let statement = Statement(by: server, of: .finalModel, in: generation, hash.bound(to: terms))
       return SignedStatement(statement, signature: signatures[server] ?? [])
         .isGenuine(under: topology.publicKeys, run: run)
@@ -31,7 +36,7 @@ extension Certificate {
   /// Nil unless `text` is a certificate. Its signatures are not checked.
   init?(_ text: String) {
     guard let members = (try? StrictJSON(text.utf8))?.members,
-      let run = members["run"]?.bytes, let generation = members["generation"]?.number,
+      let settings = members["settings"]?.text, let generation = members["generation"]?.number,
       members["precision"]?.text == "float32",
       let entries = members["signatures"]?.members
     else { return nil }
@@ -40,22 +45,25 @@ extension Certificate {
       guard let server = NodeID(name.text), "\(server)" == name.text, let signature = entry.bytes else { return nil }
       signatures[server] = signature
     }
-    self.init(run: run, generation: generation, signatures: signatures)
-    if let hash = members["terms"]?.bytes, let files = members["files"]?.text {
-      terms = SignedTerms(hash: hash, files: files.text.split(separator: "\n").map(String.init))
+    self.init(settings: settings.text, generation: generation, signatures: signatures)
+    if let hash = members["terms"]?.bytes, let first = members["term_settings"]?.lines,
+      let files = members["files"]?.lines
+    {
+      terms = SignedTerms(hash: hash, settings: first, files: files)
     }
-    guard members.count == (terms == nil ? 4 : 6) else { return nil }
+    guard members.count == (terms == nil ? 4 : 7) else { return nil }
   }
 
   var text: String {
     let entries = signatures.map { (ExactText("\($0.key)"), StrictJSON.text(ExactText($0.value.hexadecimal))) }
     var members: [ExactText: StrictJSON] = [
-      "run": .text(ExactText(run.hexadecimal)), "generation": .number(generation),
+      "settings": .text(ExactText(settings)), "generation": .number(generation),
       "precision": .text("float32"),
       "signatures": .object(Dictionary(uniqueKeysWithValues: entries)),
     ]
     if let terms {
       members["terms"] = .text(ExactText(terms.hash.hexadecimal))
+      members["term_settings"] = .text(ExactText(terms.settings.joined(separator: "\n")))
       members["files"] = .text(ExactText(terms.files.joined(separator: "\n")))
     }
     return StrictJSON.object(members).written
@@ -64,6 +72,7 @@ extension Certificate {
 
 extension StrictJSON {
   fileprivate var bytes: [UInt8]? { text.flatMap { [UInt8](hexadecimal: $0.text) } }
+  fileprivate var lines: [String]? { text?.text.split(separator: "\n").map(String.init) }
 }
 
 extension RunDirectory {
@@ -121,7 +130,7 @@ extension RunDirectory {
     return generations.map { generation in
       let signatures = matching.filter { $0.statement.generation == generation }
       return Certificate(
-        run: topology.digest, generation: generation,
+        settings: topology.digestInput, generation: generation,
         signatures: signatures.reduce(into: [:]) { $0[$1.statement.author] = $1.signature }, terms: terms)
     }
   }

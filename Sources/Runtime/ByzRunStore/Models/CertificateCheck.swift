@@ -16,7 +16,9 @@ package struct CertificateCheck: Encodable {
 
   package private(set) var outcome = Outcome.notCertified
   private(set) var reason = ""
-  private let topologyDigest: String
+  private var topologyDigest: String
+  /// The lines that only the certificate or only the topology has. Only a run of another format can have any.
+  private(set) var differingSettings: [String] = []
   private var modelHash: String?
   private var generation: Int?
   private(set) var signedBy: [String] = []
@@ -30,16 +32,23 @@ package struct CertificateCheck: Encodable {
 
   /// Checks the file at `path` against `topology`, and against the files of `program` unless that is nil.
   package init(ofFileAt path: String, in topology: Topology, program: SealedProgram? = nil) {
+    self.init(ofFileAt: path, in: topology, spelled: topology.digestInput, program: program)
+  }
+
+  /// - Parameter settings: the text whose hash is the digest of `topology` in this version of the program.
+  init(ofFileAt path: String, in topology: Topology, spelled settings: String, program: SealedProgram?) {
     signaturesNeeded = topology.quorums.certificateSize
-    topologyDigest = topology.digestText
+    topologyDigest = sha256(of: settings).hexadecimal
     do {
-      try check(ExportedFile(path: path), in: topology, program)
+      try check(ExportedFile(path: path), in: topology, spelled: settings, program)
     } catch {
       reason = "\(error)".sanitized(atMost: 1_000)
     }
   }
 
-  private mutating func check(_ file: ExportedFile, in topology: Topology, _ program: SealedProgram?) throws {
+  private mutating func check(
+    _ file: ExportedFile, in topology: Topology, spelled settings: String, _ program: SealedProgram?
+  ) throws {
     let hash = try file.commonHash()
     guard let text = file.metadata.certificate else {
       throw Failure(
@@ -48,14 +57,25 @@ package struct CertificateCheck: Encodable {
     }
     modelHash = hash.bytes.hexadecimal
     guard let certificate = Certificate(text) else { throw Failure(description: "the file's certificate is damaged") }
-    guard certificate.run == topology.digest else {
+    let signed = certificate.settings.split(separator: "\n").map(String.init)
+    let own = settings.split(separator: "\n").map(String.init)
+    let hasOtherFormat = signed.first != own.first
+    let run = certificate.run.hexadecimal
+    guard hasOtherFormat ? signed.filter(Self.identifiesRun) == own.filter(Self.identifiesRun) : run == topologyDigest
+    else {
       throw Failure(
-        description: "the certificate is of a run whose topology has the digest "
-          + "\(certificate.run.hexadecimal.prefix(64)), and this one has \(topology.digestText). The file is of "
-          + "another run or was changed, or this is not the topology exactly as the nodes ran it. A run directory has "
-          + "that as topology.yaml, and as topology-\(certificate.run.hexadecimal.prefix(8)).yaml after a resume")
+        description: "the certificate is of a run whose topology has the digest \(run), and this one has "
+          + "\(topologyDigest). The file is of another run or was changed, or this is not the topology exactly as the "
+          + "nodes ran it. A run directory has that as topology.yaml, and as topology-\(run.prefix(8)).yaml after a "
+          + "resume")
     }
-    try check(certificate.terms, in: topology, program)
+    // The members of the run know it by this digest.
+    topologyDigest = run
+    try check(certificate.terms, in: topology, hasOtherFormat: hasOtherFormat, program)
+    let differences =
+      Set(signed).symmetricDifference(own).sorted()
+      + (certificate.terms.map { Set($0.settings).symmetricDifference(topology.settingTerms).sorted() } ?? [])
+    differingSettings = differences.filter { !$0.hasPrefix("byzsgd ") && !$0.hasPrefix("digest ") }
     generation = certificate.generation
     let signers = certificate.signers(ofModel: hash, in: topology)
     signedBy = signers.map(\.description)
@@ -71,13 +91,21 @@ package struct CertificateCheck: Encodable {
     if signers.count >= signaturesNeeded { outcome = addedTensors.isEmpty ? .certified : .partlyCertified }
   }
 
-  private mutating func check(_ signed: SignedTerms?, in topology: Topology, _ program: SealedProgram?) throws {
+  /// Whether a line of a digest's text says which run it is, or whose signatures count and how many are needed.
+  private static func identifiesRun(_ line: String) -> Bool {
+    ["run id ", "servers ", "key "].contains(where: line.hasPrefix)
+  }
+
+  private mutating func check(
+    _ signed: SignedTerms?, in topology: Topology, hasOtherFormat: Bool, _ program: SealedProgram?
+  ) throws {
     guard let signed else {
       if program == nil { return }
       throw Failure(
         description: "the certificate covers no program, since its run did not come from a proposal")
     }
-    guard signed == SignedTerms(of: topology, files: signed.files) else {
+    let settings = hasOtherFormat ? signed.settings : topology.settingTerms
+    guard signed == SignedTerms(settings: settings, membersOf: topology, files: signed.files) else {
       throw Failure(
         description: "the certificate has other terms than this topology: a site's name, an argument or the name of "
           + "the program, or a setting differs, or the certificate was changed")
@@ -130,6 +158,12 @@ package struct CertificateCheck: Encodable {
       "That relies on the keys in the topology, so confirm its digest with the members of the run.",
       "It does not prove that the model is good, that it has no backdoor, or which data it has learned from.",
     ]
+    if !differingSettings.isEmpty {
+      lines.append(
+        "The run had another version of this program. Not covered: the settings that only the certificate or only the "
+          + "topology has: \(differingSettings.prefix(40).map { "'\($0.shown(atMost: 200))'" }.joined(separator: ", "))"
+          + "\(differingSettings.count > 40 ? ", and more" : "").")
+    }
     if !addedTensors.isEmpty {
       lines.append(
         "Not covered: the tensors that a site has added, which may have any numbers: \(DataNames.shown(addedTensors)).")

@@ -6,13 +6,17 @@ import Foundation
 package struct SignedTerms: Hashable, Sendable {
   /// The SHA-256 of all lines, which the sites have accepted.
   package let hash: [UInt8]
+  /// The first lines, with the settings of the run.
+  let settings: [String]
   /// The last lines, with the hashes of the program's files and of the initial model.
   let files: [String]
 }
 
 extension SignedTerms {
-  init(of topology: Topology, files: [String]) {
-    self.init(hash: sha256(of: (topology.termLines + files).map { "\($0)\n" }.joined()), files: files)
+  /// The terms with these first and last lines, and with the members of `topology` between them.
+  init(settings: [String], membersOf topology: Topology, files: [String]) {
+    let lines = settings + topology.memberTerms + files
+    self.init(hash: sha256(of: lines.map { "\($0)\n" }.joined()), settings: settings, files: files)
   }
 }
 
@@ -29,6 +33,7 @@ extension RunDirectory {
   package func terms(of node: NodeID, in topology: Topology) -> SignedTerms? {
     guard let data = read(path(of: .terms, node), atMost: NodeFile.terms.limit(in: topology)) else { return nil }
     let lines = String(decoding: data, as: UTF8.self).split(separator: "\n").map(String.init)
-    return SignedTerms(of: topology, files: Array(lines.dropFirst(topology.termLines.count)))
+    let files = Array(lines.dropFirst(topology.termLines.count))
+    return SignedTerms(settings: topology.settingTerms, membersOf: topology, files: files)
   }
 }

@@ -1,0 +1,69 @@
+import ByzText
+import ByzTopology
+import Foundation
+import TestSupport
+import Testing
+
+@testable import ByzRunStore
+
+/// A model that four sites once trained and exported, with the topology of their run.
+///
+/// Users keep such files for years. So if a change breaks these tests, repair the change, and never replace the files.
+@Suite struct LastingCertificateTests {
+  private static let directory = "\(Repository.root)/Tests/Runtime/ByzRunStoreTests/Certified"
+  /// As the sites' summaries had it.
+  private static let digest = "c55a36decd5ec342f2b1fd6a77794a3d5945c51bdaee9f700e2bb827962eba96"
+
+  private func topology(_ assignments: [String] = []) throws -> Topology {
+    try TopologyFile(path: "\(Self.directory)/topology.yaml").read(overriding: assignments)
+  }
+
+  /// The check by a later version, which has a new format and a new field.
+  private func laterCheck(in topology: Topology) -> CertificateCheck {
+    let settings = topology.digestInput
+      .replacing("byzsgd topology \(Topology.formatVersion)\n", with: "byzsgd topology \(Topology.formatVersion + 1)\n")
+      .replacing("\naggregation ", with: "\nnew field 7\naggregation ")
+    return CertificateCheck(
+      ofFileAt: "\(Self.directory)/model.safetensors", in: topology, spelled: settings, program: nil)
+  }
+
+  @Test func thisVersionAcceptsIt() throws {
+    let check = CertificateCheck(ofFileAt: "\(Self.directory)/model.safetensors", in: try topology())
+    #expect(check.outcome == .certified, "\(check.reason)")
+    #expect(check.text(tolerating: 1).contains("topology digest: \(Self.digest)\n"))
+    #expect(check.text(tolerating: 1).contains("sites: alpha, beta, delta, gamma\n"))
+  }
+
+  @Test func aVersionWithANewFieldAcceptsIt() throws {
+    let check = laterCheck(in: try topology())
+    #expect(check.outcome == .certified, "\(check.reason)")
+    #expect(check.differingSettings.contains("new field 7"))
+    #expect(check.text(tolerating: 1).contains("topology digest: \(Self.digest)\n"))
+    #expect(check.text(tolerating: 1).contains("Not covered"))
+  }
+
+  @Test func aLaterVersionNamesEditedSettings() throws {
+    let check = laterCheck(in: try topology(["training.batch=77", "quorum.grace_ms=78"]))
+    #expect(check.differingSettings.contains("batch 77"))
+    #expect(check.differingSettings.contains("quorum.grace_ms: 78"))
+  }
+
+  @Test(arguments: [
+    ("run_id: ", "run_id: other-"), ("servers:\n  byzantine: 1", "servers:\n  byzantine: 0"), ("alpha", "omega"),
+  ])
+  func aLaterVersionRefusesAnotherRun(text: String, replacement: String) throws {
+    let original = try Repository.text(of: "Tests/Runtime/ByzRunStoreTests/Certified/topology.yaml")
+    try #require(original.contains(text))
+    let edited = try Topology(yaml: original.replacing(text, with: replacement), file: "topology.yaml")
+    #expect(laterCheck(in: edited).outcome == .notCertified)
+  }
+
+  /// A forger keeps the settings, whose digest the members confirm, and signs with keys of their own topology.
+  @Test func aLaterVersionRefusesOtherKeys() throws {
+    let original = try Repository.text(of: "Tests/Runtime/ByzRunStoreTests/Certified/topology.yaml")
+    let key = try #require(try topology().publicKeys[.server(0)])
+    let forged = SignedRun().key(of: .server(0)).publicKey
+    let edited = try Topology(yaml: original.replacing("\(key)", with: "\(forged)"), file: "topology.yaml")
+    #expect(laterCheck(in: edited).reason.hasPrefix("the certificate is of a run whose topology has the digest"))
+  }
+}
