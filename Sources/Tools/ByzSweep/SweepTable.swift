@@ -31,7 +31,8 @@ package struct SweepTable {
     return SweepResults(
       caption: caption, metric: metric.facts.words, ranking: metric.facts.ranking,
       axes: axes.map { SweepResults.Axis(name: grid.axes[$0].name, shortName: grid.shortNames[$0]) },
-      columns: axes.firstIndex { $0 == grid.columns }, runs: runs)
+      columns: axes.firstIndex { $0 == grid.columns }, worstOver: axes.firstIndex { $0 == grid.worstOver },
+      bestOver: axes.firstIndex { $0 == grid.bestOver }, runs: runs)
   }
 
   /// The format of a table.
@@ -81,7 +82,14 @@ package struct SweepTable {
     let kind = rows.lazy.compactMap(\.run?.kind).first == .processes ? "real processes" : "simulated"
     return "\(grid.name) (\(kind)): \(metric.facts.words)" + (seeds > 1 ? mean : "")
       + (grid.columns.map { ", by \(grid.shortNames[$0])" } ?? "") + (isUnknown ? "; no run has this result" : "")
-      + commonFaults
+      + choices + commonFaults
+  }
+
+  private var choices: String {
+    let words = [("worst", grid.worstOver), ("best", grid.bestOver)].compactMap { word, axis in
+      axis.map { "the \(word) over \(grid.shortNames[$0]) (\(grid.axes[$0].values.count) tried)" }
+    }
+    return words.isEmpty ? "" : "; each cell is \(words.joined(separator: ", and then ")), named in brackets"
   }
 
   /// Whether no completed run has the chosen result, whose name may be misspelled.

@@ -217,7 +217,7 @@ import Testing
     ("[a]", "1: a grid is a mapping with the keys topology and axes, not a list"),
     (
       "topology: T\naxes: {seed: [1]}\nplan: 3",
-      "3: plan: unknown key; known keys: name, topology, set, axes, columns, metric"
+      "3: plan: unknown key; known keys: name, topology, set, axes, columns, metric, worst_over, best_over"
     ),
     (
       "topology: T\naxes: {seed: [1]}\nmetric: f1",
@@ -279,6 +279,22 @@ import Testing
     (
       "topology: T\naxes: {seed: [1], model.noise: [1], training.batch: [2]}\ncolumns: noise",
       "3: columns: must be 'model.noise' or 'training.batch', not 'noise'"
+    ),
+    (
+      "topology: T\naxes: {seed: [1], model.noise: [1], training.batch: [2]}\nworst_over: seed",
+      "3: worst_over: must be 'model.noise' or 'training.batch', not 'seed'"
+    ),
+    (
+      "topology: T\naxes: {model.noise: [1], training.batch: [2]}\nworst_over: model.noise\nbest_over: model.noise",
+      "4: best_over: must be 'training.batch', not 'model.noise'"
+    ),
+    (
+      "topology: T\naxes: {model.noise: [1]}\nworst_over: model.noise\ncolumns: model.noise",
+      "4: columns: there is no other axis but the seed, over which results are averaged; leave it out"
+    ),
+    (
+      "topology: T\naxes: {model.noise: [1]}\nmetric: metrics.f1\nbest_over: model.noise",
+      "4: best_over: it is unknown whether a high value of your own metric is good; leave one of the two fields out"
     ),
     (
       "topology: T\naxes:\n  training.steps: [1]\n  m: {a: {training: {steps: 3}}, b: {}}",

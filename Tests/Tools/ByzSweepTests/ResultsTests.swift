@@ -262,6 +262,52 @@ import Testing
         """)
   }
 
+  // MARK: - The worst and the best over an axis
+
+  /// The table of one rule, for the results of the rates 0.1 and 0.2, each under the attacks `zero` and `random`.
+  private func fairTable(metric: String, _ states: [SweepRow.State], as format: SweepTable.Format = .csv) throws
+    -> String
+  {
+    let yaml = """
+      topology: \(Self.topology)
+      set: {faults: {}}
+      axes: {training.learning_rate: [0.1, 0.2], faults.worker-6: [zero, random], training.aggregation: [mda]}
+      worst_over: faults.worker-6
+      best_over: training.learning_rate
+      metric: \(metric)
+      """
+    let grid = try Grid(yaml: yaml, file: "grid.yaml")
+    var rows = try rows(of: grid)
+    for (index, state) in states.enumerated() { rows[index].state = state }
+    return SweepTable(rows, of: grid).text(as: format)
+  }
+
+  /// Taking the best rate for each attack first would give 0.7, as if a site knew the attack in advance.
+  @Test func attackersChooseAfterTheRate() throws {
+    let states = try [0.9, 0.2, 0.4, 0.7].map { SweepRow.State.ended(try summary(accuracy: $0, loss: $0)) }
+    #expect(try fairTable(metric: "accuracy", states) == "mda\n\"0.400 (zero, 0.2)\"\n")
+    #expect(try fairTable(metric: "loss", states) == "mda\n\"0.700 (random, 0.2)\"\n")
+    let caption =
+      "grid (simulated): loss, by aggregation; each cell is the worst over worker-6 (2 tried), and then the best over "
+      + "learning_rate (2 tried), named in brackets\n"
+    #expect(try fairTable(metric: "loss", states, as: .markdown).hasPrefix(caption))
+  }
+
+  @Test func aMissingResultDoesNotFlatterARule() throws {
+    let good = SweepRow.State.ended(try summary(accuracy: 0.9))
+    let poor = SweepRow.State.ended(try summary(accuracy: 0.3))
+    let diverged = SweepRow.State.ended(try summary(.diverged))
+    let cases: [(states: [SweepRow.State], cell: String)] = [
+      ([good, diverged, good, poor], "0.300 (random, 0.2)"),
+      ([good, diverged, diverged, good], "diverged (random, 0.1)"),
+      ([good, .open, good, poor], "unfinished (random, 0.1)"),
+      ([good, poor, .lost("gone"), good], "failed (zero, 0.2)"),
+      // Nothing is worse than divergence, so the missing result cannot matter.
+      ([.open, diverged, poor, good], "0.300 (zero, 0.2)"),
+    ]
+    for (states, cell) in cases { #expect(try fairTable(metric: "accuracy", states) == "mda\n\"\(cell)\"\n") }
+  }
+
   // MARK: - Progress
 
   @Test func progress() {

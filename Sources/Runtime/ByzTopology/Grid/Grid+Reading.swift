@@ -29,7 +29,7 @@ extension Grid {
     let problems = Problems()
     let root = Section<String>(
       Field(path: "", origin: start, value: tree, problems: problems),
-      known: ["name", "topology", "set", "axes", "columns", "metric"])
+      known: ["name", "topology", "set", "axes", "columns", "metric", "worst_over", "best_over"])
     let name = root["name"].runName(defaultValue: file.defaultName)
     let topology = root["topology"].topologyTree(in: file.directory, given: varied)
     let settings = root["set"].assignments()
@@ -42,8 +42,10 @@ extension Grid {
     guard let topology else { throw start.error("the grid has no topology") }
 
     axes.reportOverwritten(settings, options: options, to: problems)
-    let columns = root["columns"].columns(of: axes)
     let metric = root["metric"].metric()
+    let worst = root["worst_over"].rankedAxis(of: axes, besides: [], by: metric)
+    let best = root["best_over"].rankedAxis(of: axes, besides: [worst], by: metric)
+    let columns = root["columns"].chosenAxis(of: axes, besides: [worst, best])
     var base = topology.tree
     var restricted = axes
     for assignment in settings + options {
@@ -54,7 +56,9 @@ extension Grid {
       root["axes"].report("too many combinations; at most \(Grid.maxCombinations) are permitted")
     }
     try problems.throwIfAny()
-    self.init(name: name, axes: restricted, columns: columns, metric: metric, base: base, topologyPath: topology.path)
+    self.init(
+      name: name, axes: restricted, columns: columns, metric: metric, worstOver: worst, bestOver: best, base: base,
+      topologyPath: topology.path)
   }
 }
 
@@ -82,14 +86,25 @@ extension Field {
     return choice(of: Grid.Metric.named + [own])
   }
 
-  /// The index of the named axis, or of the first one other than the seed.
-  fileprivate func columns(of axes: [Grid.Axis]) -> Int? {
-    let candidates = axes.map(\.name).filter { $0 != Grid.seedName }
-    guard let name = value == nil ? candidates.first : text() else { return nil }
-    if let index = axes.firstIndex(where: { $0.name == name }), name != Grid.seedName { return index }
+  /// The index of the named axis, whose values are compared by `metric`; nil if the field is missing.
+  fileprivate func rankedAxis(of axes: [Grid.Axis], besides taken: [Int?], by metric: Grid.Metric?) -> Int? {
+    guard value != nil else { return nil }
+    if case .custom = metric {
+      return fail("it is unknown whether a high value of your own metric is good; leave one of the two fields out")
+    }
+    return chosenAxis(of: axes, besides: taken)
+  }
+
+  /// The index of the named axis, or by default of the first one. The seed and the `taken` axes are not permitted.
+  fileprivate func chosenAxis(of axes: [Grid.Axis], besides taken: [Int?]) -> Int? {
+    let candidates = axes.indices.filter { axes[$0].name != Grid.seedName && !taken.contains($0) }
+    guard value != nil else { return candidates.first }
+    guard let name = text() else { return nil }
+    if let index = candidates.first(where: { axes[$0].name == name }) { return index }
+    let others = taken.contains { $0 != nil } ? "other " : ""
     return fail(
       candidates.isEmpty
-        ? "there is no axis but the seed, over which results are averaged; leave it out"
-        : "must be \(candidates.map { "'\($0)'" }.listed(or: "or")), not '\(name.shown())'")
+        ? "there is no \(others)axis but the seed, over which results are averaged; leave it out"
+        : "must be \(candidates.map { "'\(axes[$0].name)'" }.listed(or: "or")), not '\(name.shown())'")
   }
 }

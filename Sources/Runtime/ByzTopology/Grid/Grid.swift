@@ -37,6 +37,10 @@ package struct Grid: Sendable {
   package let columns: Int?
   /// The result in the table; nil for the accuracy, or the loss if there is none.
   package let metric: Metric?
+  /// The index of the axis of which the table shows only the value with the worst result, such as the attack.
+  package internal(set) var worstOver: Int?
+  /// The same for the best of these worst results, such as that of the best learning rate.
+  package internal(set) var bestOver: Int?
 
   /// A result of a run.
   package enum Metric: Equatable, Sendable {

@@ -284,6 +284,9 @@ extension Grid {
             "What varies: a field, or several separated by commas, with a list of values; or a name with a mapping "
               + "from labels to the fields that each sets. Results are averaged over the axis `seed`."),
           "columns": .anyText.described("The axis across the table. Default: the first."),
+          "worst_over": .anyText.described("An axis, such as the attack, of which the table shows the worst result."),
+          "best_over": .anyText.described(
+            "An axis, such as the learning rate, of which the table shows the best result, after `worst_over`."),
           "metric": .either(
             .choice(of: Metric.named.map(\.name)), ["type": "string", "pattern": "^metrics\\."]
           ).described(

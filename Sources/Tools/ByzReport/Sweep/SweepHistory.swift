@@ -16,13 +16,13 @@ package struct SweepHistory: Sendable {
 
   /// - Parameters:
   ///   - directory: a sweep's directory.
-  ///   - panels: the names of the axes whose values get panels. By default, each row of the table gets one.
+  ///   - panels: the names of the axes whose values get panels. By default, all but that of the columns.
   /// - Throws: if its files cannot be read, or it has no such axes.
   package init(in directory: String, panels: [String] = []) throws {
     let results = try SweepResults.read(in: directory)
     let varying = results.varyingAxes
     self.results = results
-    panelAxes = panels.isEmpty ? results.rowAxes : try Set(panels.map(results.axis)).sorted()
+    panelAxes = Set(panels.isEmpty ? results.rowAxes + results.chosenAxes : try panels.map(results.axis)).sorted()
     for entry in results.runs {
       guard let id = entry.id, indices[id] == nil, id.allSatisfy(\.isHexDigit),
         var run = try? RunHistory(in: RunDirectory(path: "\(directory)/runs/\(id)", beneath: directory))

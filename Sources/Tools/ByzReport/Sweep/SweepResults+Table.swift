@@ -3,7 +3,7 @@ import ByzRunStore
 extension SweepResults {
   /// The seeds of one combination.
   package struct Cell {
-    package let text: String
+    package fileprivate(set) var text: String
     /// Whether it has the best mean of its row, after rounding.
     package fileprivate(set) var isBest = false
     /// Nil unless all seeds have a result, since the mean of the lucky ones would flatter the combination.
@@ -21,7 +21,7 @@ extension SweepResults {
     let maxSeeds = runs.grouped(by: Array(axes.indices)).map(\.runs.count).max() ?? 0
     return runs.grouped(by: rowAxes).map { labels, runs in
       let byColumn = Dictionary(uniqueKeysWithValues: runs.grouped(by: columnAxes).map { ($0.labels, $0.runs) })
-      var cells = columns.map { cell(of: byColumn[$0] ?? [], maxSeeds: maxSeeds) }
+      var cells = columns.map { chosenCell(among: byColumn[$0] ?? [], maxSeeds: maxSeeds) }
       let means = cells.compactMap(\.mean)
       let isCompared = ranking != .unknown && cells.count { $0.mean != nil || $0.hasDiverged } > 1
       // `attack` repeats only the worst cases, and means over different seeds have no order.
@@ -34,6 +34,28 @@ extension SweepResults {
   }
 
   private func rounded(_ mean: Double) -> String? { SeedStatistics([mean])?.text(isAccuracy: ranking == .accuracy) }
+
+  /// For each value of `bestOver`, takes the value of `worstOver` with the worst mean. Of these, returns the best.
+  private func chosenCell(among runs: [Run], maxSeeds: Int) -> Cell {
+    guard !chosenAxes.isEmpty else { return cell(of: runs, maxSeeds: maxSeeds) }
+    typealias Choice = (labels: [String], cell: Cell)
+    func isWorse(_ one: Choice, than other: Choice) -> Bool { merit(of: one.cell) < merit(of: other.cell) }
+    let worstCases = runs.grouped(by: bestOver.map { [$0] } ?? []).compactMap { _, runs in
+      runs.grouped(by: chosenAxes).map { (labels: $0.labels, cell: cell(of: $0.runs, maxSeeds: maxSeeds)) }
+        .min(by: isWorse)
+    }
+    // A worst case that is unknown could be the best one.
+    let unknown = worstCases.first { $0.cell.mean == nil && !$0.cell.hasDiverged }
+    guard var chosen = unknown ?? worstCases.max(by: isWorse) else { return cell(of: [], maxSeeds: maxSeeds) }
+    chosen.cell.text += " (\(chosen.labels.joined(separator: ", ")))"
+    return chosen.cell
+  }
+
+  /// Higher is better. Divergence is the worst result, and a missing result could be the next worst.
+  private func merit(of cell: Cell) -> Double {
+    guard let mean = cell.mean else { return cell.hasDiverged ? -.infinity : -.greatestFiniteMagnitude }
+    return ranking == .accuracy ? mean : -mean
+  }
 
   private func cell(of runs: [Run], maxSeeds: Int) -> Cell {
     let statistics = SeedStatistics(runs.compactMap(\.value))

@@ -52,14 +52,22 @@ package struct SweepResults: Codable, Sendable {
   let axes: [Axis]
   /// The index of the axis across the table; nil if only the seed varies.
   let columns: Int?
+  /// The indices of the axes over which a cell takes the worst result, and then the best.
+  let worstOver: Int?
+  let bestOver: Int?
   let runs: [Run]
 
-  package init(caption: String, metric: String, ranking: Ranking, axes: [Axis], columns: Int?, runs: [Run]) {
+  package init(
+    caption: String, metric: String, ranking: Ranking, axes: [Axis], columns: Int?, worstOver: Int? = nil,
+    bestOver: Int? = nil, runs: [Run]
+  ) {
     self.caption = caption
     self.metric = metric
     self.ranking = ranking
     self.axes = axes
     self.columns = columns
+    self.worstOver = worstOver
+    self.bestOver = bestOver
     self.runs = runs
   }
 
@@ -77,7 +85,8 @@ package struct SweepResults: Codable, Sendable {
   }
 
   private var isConsistent: Bool {
-    columnAxes.allSatisfy(axes.indices.contains) && runs.allSatisfy { $0.labels.count == axes.count }
+    (columnAxes + chosenAxes).allSatisfy(axes.indices.contains)
+      && runs.allSatisfy { $0.labels.count == axes.count }
       && runs.allSatisfy {
         ($0.labels + [$0.seed ?? "", $0.outcome]).joined(separator: ",").utf8.count <= Self.maxLabelBytes
       }
@@ -86,7 +95,10 @@ package struct SweepResults: Codable, Sendable {
 
   var columnAxes: [Int] { columns.map { [$0] } ?? [] }
 
-  var rowAxes: [Int] { axes.indices.filter { $0 != columns } }
+  /// The axes of which each cell shows one value.
+  var chosenAxes: [Int] { [worstOver, bestOver].compactMap(\.self) }
+
+  var rowAxes: [Int] { axes.indices.filter { $0 != columns && !chosenAxes.contains($0) } }
 
   /// The axes that distinguish runs.
   var varyingAxes: [Int] { axes.indices.filter { runs.grouped(by: [$0]).count > 1 } }
