@@ -73,7 +73,7 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(
       4, "data: {dataset: cifar, path: x}",
       "data.dataset: must be mnist or fashion-mnist, not 'cifar'; for other data, name a program that loads them in "
-        + "model.python, as topologies/examples/cifar/cifar.yaml does with topologies/examples/cifar/cifar.py"),
+        + "model.python, as topologies/examples/images/images.yaml does with images.py beside it"),
     Mistake(4, "data: {dataset: mnist}", "data.path: missing; give the directory of the data set"),
     Mistake(4, "data: {dataset: mnist, path: ''}", "data.path: must be a path, not ''"),
     Mistake(4, #"data: {dataset: mnist, path: "a\0b"}"#, "data.path: must be a path, not 'a\u{FFFD}b'"),

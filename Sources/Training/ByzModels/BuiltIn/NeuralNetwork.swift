@@ -242,6 +242,6 @@ package enum NamedDataset: String, CaseIterable, Sendable {
     return NamedDataset(rawValue: name)
       ?? field.fail(
         "must be \(names), not '\(name.shown())'; for other data, name a program that loads them in model.python, as "
-          + "topologies/examples/cifar/cifar.yaml does with topologies/examples/cifar/cifar.py")
+          + "topologies/examples/images/images.yaml does with images.py beside it")
   }
 }

@@ -67,7 +67,7 @@ extension FuzzTarget {
 
   /// The built-in jobs, and the topologies of the examples in Python.
   private static func topologyTexts() throws -> [[UInt8]] {
-    let examples = ["cifar", "clinics", "digits", "flower", "language", "text"]
+    let examples = ["clinics", "digits", "flower", "images", "language", "text"]
     let directories = ["topologies"] + examples.map { "topologies/examples/\($0)" }
     return try directories.flatMap { try texts(in: $0) }
   }

@@ -1,9 +1,9 @@
-# A residual network with batch normalisation on CIFAR-10; cifar.py has it. One server and two workers are Byzantine.
-# Say where the binary version of CIFAR-10 is: --set data.path=FOLDER. Documentation/guides/own-models.md explains it.
-name: cifar
+# Image classification with images.py, whose arguments choose the data set and the network. This file trains on MNIST.
+# One server and two workers are Byzantine. Documentation/measurements/images.md shows the other choices, and results.
+name: images
 seed: 1
-model: {python: cifar.py}
-data: {path: cifar-10-batches-bin}
+model: {python: images.py}
+data: {path: ../../../Datasets/mnist}
 training:
   steps: 500
   batch: 32
