@@ -54,7 +54,7 @@ jobs:
       - run: ${{ matrix.command }}
 
   speed:
-    name: scripts/measurements/compare-commit
+    name: scripts/compare-commit
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
@@ -68,6 +68,6 @@ jobs:
           fetch-depth: 0
       - run: git config --system safe.directory '*'
       - run: scripts/setup python3
-      - run: scripts/measurements/compare-commit --all | tee --append "$GITHUB_STEP_SUMMARY"
+      - run: scripts/compare-commit --all | tee --append "$GITHUB_STEP_SUMMARY"
         # With pipefail.
         shell: bash

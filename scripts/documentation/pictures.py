@@ -1,7 +1,8 @@
-"""Draws the pictures of the pages. scripts/pictures calls it with the path of the program.
+"""Draws the pictures of the pages. `scripts/measure pictures` calls it with the path of the program.
 
 It takes its runs from the commands of the guides, so that a picture shows what the reader gets. Drawings have no
-background, and only colours that can be read on white and on black.
+background, and only colours that can be read on white and on black. Its last line has the final accuracies in the
+chart of the README, as JSON.
 """
 
 from __future__ import annotations
@@ -44,6 +45,7 @@ STYLE = {
     "legend.frameon": False,
     **dict.fromkeys(["text.color", "axes.edgecolor", "axes.labelcolor", "xtick.color", "ytick.color"], GREY),
 }
+rcParams.update(STYLE)
 
 # The first run of the README.
 FIRST_RUN = "byzsgd launch topologies/mnist.yaml --run-directory runs/first"
@@ -140,12 +142,10 @@ def draw_crash() -> None:
     save(axes, "lesson-kill")
 
 
-def draw_scaling(varied: str, fixed: str) -> None:
-    """Draws the rows of the table in performance.md that differ from its first row only in the column `varied`."""
+def draw_scaling(varied: str, fixed: str, cells: list[tuple]) -> None:
+    """Draws the rows of the table `scaling` that differ from its first row only in the column `varied`."""
     columns = "servers", "workers", "parameters", "server", "worker"
-    page = (PAGES / "measurements/performance.md").read_text().replace(",", "")
-    matches = re.findall(r"^\|" + r" ([\d.]+) \|" * len(columns), page, re.M)
-    table = [dict(zip(columns, map(float, cells))) for cells in matches]
+    table = [dict(zip(columns, row)) for row in cells]
     rows = [row for row in table if all(row[column] == table[0][column] for column in ("servers", fixed))]
     sizes = [row[varied] for row in rows]
     axes = chart(f"{varied}, with {rows[0][fixed]:,.0f} {fixed}", "CPU time per step in ms")
@@ -248,12 +248,9 @@ def draw_sweep(program: Path) -> None:
 
 
 def draw_all() -> None:
-    rcParams.update(STYLE)
     for name, curves in CHARTS.items():
         draw_accuracies(name, curves)
     draw_crash()
-    draw_scaling("workers", fixed="parameters")
-    draw_scaling("parameters", fixed="workers")
     draw_nodes()
     draw_protocol()
     photograph(Path("runs/first.html").read_text(), "report", height=600)
@@ -268,3 +265,4 @@ if __name__ == "__main__":
         make_runs(executable)
         draw_all()
         draw_sweep(executable)
+        print(json.dumps({label: [*accuracies(run).values()][-1] for run, label, _ in CHARTS["accuracy"]}))

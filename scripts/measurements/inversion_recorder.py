@@ -1,4 +1,4 @@
-"""The fault with which scripts/measurements/inversion records a simulated run in the directory RECORDING."""
+"""The fault with which inversion.py records a simulated run in the directory RECORDING."""
 
 import os
 import pathlib

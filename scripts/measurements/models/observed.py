@@ -1,4 +1,4 @@
-"""The network of the default job, for scripts/measurements/inversion. It notes which images the workers read."""
+"""The network of the default job, for ../inversion.py. It notes which images the workers read."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""A ResNet-18 with random weights. `python resnet.py` writes them to initial.npz, and prints their number."""
+"""A ResNet-18 with random weights. `python resnet.py` writes them to initial.npz."""
 
 import numpy as np
 import torch
@@ -18,6 +18,4 @@ def arrays_of(network):
 
 if __name__ == "__main__":
     torch.manual_seed(1)
-    network = make_network()
-    np.savez("initial.npz", *arrays_of(network))
-    print(network.num_parameters())
+    np.savez("initial.npz", *arrays_of(make_network()))

@@ -1,0 +1,27 @@
+# How do three rules defend a convolutional network that trains from scratch? Each rule meets its worst attack, and
+# then gets the better of two learning rates. Documentation/measurements/images.md has the tables, and says how to
+# choose the data set. Plain federated averaging has no defence, so only its runs without attack mean something.
+name: images
+topology: ../examples/images/images.yaml
+set:
+  servers: {count: 1}
+  faults: {}
+  training.evaluate_every: 500
+axes:
+  rule:
+    fedavg: {training.aggregation: fedavg}
+    mda: {training.aggregation: mda}
+    trimmed mean after nnm: {training.aggregation: {rule: trimmed-mean, before: [nnm]}}
+    guarded-mda: {training.aggregation: guarded-mda}
+  data:
+    IID: {data.partition: equal}
+    Dirichlet 0.3: {data.partition: "dirichlet:alpha=0.3"}
+  training.learning_rate.initial: [0.5, 0.15]
+  attack:
+    none:
+    lock-out: {faults.worker-5-6: "lock-out"}
+    lock-out:onset=0: {faults.worker-5-6: "lock-out:onset=0"}
+    smoothed-fang: {faults.worker-5-6: "smoothed-fang"}
+    little-is-enough:search=1: {faults.worker-5-6: "little-is-enough:search=1"}
+worst_over: attack
+best_over: training.learning_rate.initial
