@@ -10,10 +10,11 @@ import math
 import statistics
 from collections.abc import Callable, Sequence
 
+from matplotlib import rcParams
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import FancyBboxPatch
-from pictures import BLUE, GREEN, GREY, ORANGE, RED, Point, canvas, chart, save, write
+from pictures import BLUE, GREEN, GREY, ORANGE, RED, STYLE, Point, canvas, chart, save, write
 
 
 def draw_box(axes: Axes, middle: Point, text: str, colour: str, *, is_filled: bool = True) -> None:
@@ -144,6 +145,7 @@ def draw_generation() -> None:
 
 
 if __name__ == "__main__":
+    rcParams.update(STYLE)
     draw_quorums()
     draw_gather()
     draw_mda()

@@ -20,7 +20,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from matplotlib import rcParams
+from matplotlib import rc_context, rcParams
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import Arc, FancyBboxPatch
@@ -45,7 +45,6 @@ STYLE = {
     "legend.frameon": False,
     **dict.fromkeys(["text.color", "axes.edgecolor", "axes.labelcolor", "xtick.color", "ytick.color"], GREY),
 }
-rcParams.update(STYLE)
 
 # The first run of the README.
 FIRST_RUN = "byzsgd launch topologies/mnist.yaml --run-directory runs/first"
@@ -142,6 +141,7 @@ def draw_crash() -> None:
     save(axes, "lesson-kill")
 
 
+@rc_context(STYLE)
 def draw_scaling(varied: str, fixed: str, cells: list[tuple]) -> None:
     """Draws the rows of the table `scaling` that differ from its first row only in the column `varied`."""
     columns = "servers", "workers", "parameters", "server", "worker"
@@ -248,6 +248,7 @@ def draw_sweep(program: Path) -> None:
 
 
 def draw_all() -> None:
+    rcParams.update(STYLE)
     for name, curves in CHARTS.items():
         draw_accuracies(name, curves)
     draw_crash()

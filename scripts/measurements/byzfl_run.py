@@ -9,7 +9,8 @@ import sys
 from pathlib import Path
 
 import torch
-from peers import byzfl_module
+from byzfl_parts import byzfl_module
+from pages import ROOT
 from torch.utils.data import DataLoader, TensorDataset
 
 STEPS = 500
@@ -17,7 +18,8 @@ WORKERS = 7
 BYZANTINE = 2
 
 byzfl = byzfl_module("fed_framework")
-example = runpy.run_path(str(Path(__file__).parents[2] / "topologies/examples/images/images.py"))
+sys.path.append(str(ROOT / "Sources/Python"))
+example = runpy.run_path(str(ROOT / "topologies/examples/images/images.py"))
 data, seed, directory = sys.argv[1:]
 torch.manual_seed(int(seed))
 

@@ -46,7 +46,7 @@ def in_percent(cell):
 
 def image_screening():
     """all attacks of workers on three rules, with CIFAR-10"""
-    one_server = job("CIFAR-10") + fields("servers={count: 1}")
+    one_server = job("CIFAR-10") + fields("servers={count: 1}", "training.steps=200")
     yield "attack", *RULE_COLUMNS
     results = [
         search(one_server + fields(f"training.aggregation={rule}"), seeds=1)["rules"][0]

@@ -51,7 +51,10 @@ def measure(name, commit, only_first_row):
         if only_first_row and len(rows) == 2:
             break
     if only_first_row:
-        result = dataclasses.replace(pages.Result.read(name), repeated_at=commit, repeated_row=rows[1])
+        older = pages.Result.read(name)
+        if (older.header, older.rows[0][0]) != (rows[0], rows[1][0]):
+            raise runs.Failure("The table now has other columns or another first row, so measure all of it.")
+        result = dataclasses.replace(older, repeated_at=commit, repeated_row=rows[1])
     else:
         result = pages.Result(commit, cpu(), rows[0], rows[1:])
     result.write(name)

@@ -1,27 +1,17 @@
 """Compares the results of `byzsgd.aggregate` with those of ByzFL and Flower."""
 
-import importlib
-import importlib.util
 import itertools
 import logging
 import sys
 import types
 
 import numpy as np
+from byzfl_parts import byzfl_module
 from flwr.app import ArrayRecord, MetricRecord, RecordDict
 from flwr.serverapp.strategy import FedMedian, FedTrimmedAvg, Krum, MultiKrum
 from pages import ROOT
 
 CASES = 10
-
-
-def byzfl_module(name):
-    """A part of ByzFL. Importing the whole package would need torchvision, and what draws its figures."""
-    if "byzfl" not in sys.modules:
-        package = types.ModuleType("byzfl")
-        package.__path__ = importlib.util.find_spec("byzfl").submodule_search_locations
-        sys.modules["byzfl"] = package
-    return importlib.import_module(f"byzfl.{name}")
 
 
 def in_flower(strategy, vectors):

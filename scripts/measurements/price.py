@@ -18,6 +18,7 @@ from runs import (
     accuracy,
     attacking,
     data_directory,
+    digest,
     dirichlet,
     fields,
     in_parallel,
@@ -126,8 +127,10 @@ def price_of_options():
 @cache
 def sized_app():
     """A copy of the example app that has the sites of sized_app.py."""
-    app = work() / "app"
-    shutil.copytree(ROOT / "topologies/examples/flower/flower-app", app, dirs_exist_ok=True)
+    example = ROOT / "topologies/examples/flower/flower-app"
+    files = [MODELS / "sized_app.py", example / "pyproject.toml", *sorted(example.rglob("*.py"))]
+    app = work() / f"app-{digest([path.read_bytes() for path in files])}"
+    shutil.copytree(example, app, dirs_exist_ok=True)
     shutil.copy(MODELS / "sized_app.py", app)
     project = (app / "pyproject.toml").read_text().replace("handwriting.client_app:", "sized_app:")
     project = project.replace('data-directory = "."', f'data-directory = "{ROOT}/Datasets/mnist"')

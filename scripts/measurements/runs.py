@@ -154,7 +154,8 @@ def sweep(grid, *options, only=None, **variables):
 
     Returns its table as rows of cells, and the rows of its results.csv as dictionaries.
     """
-    directory = work() / f"{grid}-{digest(options)}"
+    # Grids reuse the runs of each other.
+    directory = work() / f"sweep-{digest(options)}"
     restrictions = [f"--only={axis}={values}" for axis, values in (only or {}).items()]
     command = [PROGRAM, "sweep", ROOT / f"topologies/grids/{grid}.yaml", f"--directory={directory}", *restrictions]
     table = output(*command, "--format=csv", "--quiet", *options, **variables)

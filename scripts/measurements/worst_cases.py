@@ -231,19 +231,25 @@ def cleared_memories():
     never = fields("quorum.memory_check_every=1000")
     attack = attacking("split-growth", "split-growth")
     false_votes = attacking("split-growth", "split-growth + false-votes")
-    cases = {
-        ("no restart", "no"): attack + never,
-        ("a server restarts", "no"): attack + restart + never,
-        ("a server restarts", "yes"): attack + restart,
-        ("the attacking server also sends false votes", "no"): false_votes + never,
-        ("the attacking server also sends false votes", "yes"): false_votes,
-    }
-    yield "case", "memories cleared", "accuracy, and that of seeds 1 to 3", "loss"
-    for labels, options in cases.items():
+    cases = [
+        ("no restart", attack + never),
+        ("a server restarts", attack + restart + never),
+        ("a server restarts", attack + restart),
+        ("the attacking server also sends false votes", false_votes + never),
+        ("the attacking server also sends false votes", false_votes),
+    ]
+
+    def span(counts):
+        return " to ".join(map(str, sorted({min(counts), max(counts)})))
+
+    yield "case", "times cleared", "accuracy, and that of seeds 1 to 3", "loss", "steps with equal models"
+    for name, options in cases:
         runs = summaries(JOBS[SKEWED] + options)
+        cleared = span([len(run["agreement"]["counts"]["memory_cleared_at"]) for run in runs])
         each = ", ".join(f"{100 * run['accuracy']:.1f}" for run in runs)
-        loss = mean(run["loss"] for run in runs)
-        yield *labels, f"{percent(accuracy(JOBS[SKEWED] + options))} ({each})", f"{loss:.2f}"
+        accuracies = f"{percent(mean(run['accuracy'] for run in runs))} ({each})"
+        loss = f"{mean(run['loss'] for run in runs):.2f}"
+        yield name, cleared, accuracies, loss, span([run["agreement"]["equal_steps"] for run in runs])
 
 
 def slow_workers():

@@ -12,7 +12,7 @@ axes:
     momentum 0.99: {training.momentum.coefficient: 0.99}
     batches of 128: {training.batch: 128}
     125 rounds of 4 local steps: {training.local_steps: 4, training.steps: 125}
-  training.learning_rate.initial: [0.5, 0.15]
+  training.learning_rate.initial: [0.5, 1.5]
   attack:
     none:
     lock-out: {faults.worker-5-6: "lock-out"}

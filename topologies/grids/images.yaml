@@ -16,7 +16,7 @@ axes:
   data:
     IID: {data.partition: equal}
     Dirichlet 0.3: {data.partition: "dirichlet:alpha=0.3"}
-  training.learning_rate.initial: [0.5, 0.15]
+  training.learning_rate.initial: [0.5, 1.5]
   attack:
     none:
     lock-out: {faults.worker-5-6: "lock-out"}

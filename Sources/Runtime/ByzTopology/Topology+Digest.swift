@@ -60,8 +60,8 @@ extension Topology {
   /// The text that `digest` hashes: a line for each value. Numbers have the fewest digits that restore the same bits,
   /// on every platform.
   ///
-  /// Certificates contain this text. Their checks rely on its first line, and on those of the run's id, the servers and
-  /// the keys, so every format must spell these alike.
+  /// Certificates contain this text, and later versions look for its lines in their own. So a new format may add lines,
+  /// but must keep all others except the first.
   package var digestInput: String {
     var lines =
       ["byzsgd topology \(Self.formatVersion)", "run id '\(runID ?? "")'", "seed \(seed)"] + model.digestInput
@@ -73,8 +73,13 @@ extension Topology {
     if agreesOnInputs { lines.append("delta ms \(settings.deltaMilliseconds)") }
     lines += ProtocolSettings.checkpointFields.digestLines(of: settings).map { "checkpoint \($0)" }
     lines += publicKeys.sorted { $0.key < $1.key }.map { "key \($0.key) \($0.value)" }
-    return lines.map { "\($0)\n" }.joined()
+    return lines.map { "\($0.asOneLine)\n" }.joined()
   }
+}
+
+extension String {
+  /// With escapes for line breaks. A proposer could otherwise add lines, such as keys, by the name of a tensor.
+  var asOneLine: String { unicodeScalars.map { $0 == "\n" ? "\\n" : $0 == "\r" ? "\\r" : String($0) }.joined() }
 }
 
 extension Group {

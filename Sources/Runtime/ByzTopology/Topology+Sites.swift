@@ -94,17 +94,18 @@ extension Topology {
   /// time limits.
   package var termLines: [String] { settingTerms + memberTerms }
 
-  /// The terms of each node. Certificates lack them, since they name the sites and their arguments. Their checks take
-  /// them from the topology instead, so every format must spell them alike.
+  /// The commands of scripts, and a line for each node. Certificates lack these terms, since they have names of sites
+  /// and arguments. Their checks take them from the topology instead, so every format must spell them alike.
   package var memberTerms: [String] {
-    quorums.nodeIDs.map { id in
+    let members = quorums.nodeIDs.map { id in
       let node = nodes[id] ?? NodePlacement()
       return "\(id) site \((node.resolvedSite ?? "").debugDescription) key \(node.publicKey?.description ?? "none") "
         + "work \(node.workShare ?? 1) arguments \(programOptions(of: id).arguments)"
     }
+    return (scriptLines + members).map(\.asOneLine)
   }
 
-  /// The terms of the whole run.
+  /// The other terms, which certificates contain. As in `digestInput`, a new format may only add to them.
   package var settingTerms: [String] {
     // The digest covers seed, protocol, rule and bounds. They are repeated so that a reader can find a difference.
     let bounds = "byzantine \(quorums.servers.byzantine) servers, \(quorums.workers.byzantine) workers"
@@ -113,7 +114,7 @@ extension Topology {
     ]
     let quorum = (quorumLines + ProtocolSettings.fields.yaml(of: settings)).map { "quorum.\($0)" }
     let settings = ["aggregation \(portableRule)", bounds] + trainingLines.map { "training.\($0)" } + quorum
-    let code = code().map { "\($0.field) \($0.name.debugDescription)" } + scriptLines
-    return header + settings + code
+    let code = code().map { "\($0.field) \($0.name.debugDescription)" }
+    return (header + settings + code).map(\.asOneLine)
   }
 }

@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzReport
 import ByzRunStore
 import ByzText
 import ByzTopology
@@ -54,7 +55,7 @@ struct SweepRow {
   /// The outcome in a word, and the reason if there is no result; nil if the run has not ended.
   var conclusion: (outcome: String, reason: String)? {
     switch state {
-    case .invalid(let reason): ("invalid", reason)
+    case .invalid(let reason): (SweepResults.Run.invalid, reason)
     case .open: nil
     case .ended(let summary): (summary.outcome.rawValue, summary.reasons.joined(separator: "; "))
     case .lost(let reason): (Outcome.failed.rawValue, reason)

@@ -130,6 +130,13 @@ import Testing
     }
   }
 
+  @Test(arguments: ["\\n", "\\r\\n"]) func aNameCannotAddAKeyToTheSettings(lineBreak: String) throws {
+    let name = "\"a\(lineBreak)key server-9 forged\""
+    let settings = try run.topology(model: Self.model(tensors: "\(name): [2]")).digestInput
+    #expect(settings.contains("key server-9"))
+    #expect(ExactText(settings).lines.count { $0.after("key server-") != nil } == 5)
+  }
+
   @Test func addedTensorsAreNotCovered() throws {
     let tensors = [ParameterShape("tied", [2], fanIn: 1)]
     try Safetensors.write([.init(vector: hostile, tensors: tensors)], to: temporary["added"])

@@ -37,19 +37,14 @@ import Testing
   @Test func aVersionWithANewFieldAcceptsIt() throws {
     let check = laterCheck(in: try topology())
     #expect(check.outcome == .certified, "\(check.reason)")
-    #expect(check.differingSettings.contains("new field 7"))
+    #expect(check.unsignedSettings.contains("new field 7"))
     #expect(check.text(tolerating: 1).contains("topology digest: \(Self.digest)\n"))
     #expect(check.text(tolerating: 1).contains("Not covered"))
   }
 
-  @Test func aLaterVersionNamesEditedSettings() throws {
-    let check = laterCheck(in: try topology(["training.batch=77", "quorum.grace_ms=78"]))
-    #expect(check.differingSettings.contains("batch 77"))
-    #expect(check.differingSettings.contains("quorum.grace_ms: 78"))
-  }
-
   @Test(arguments: [
     ("run_id: ", "run_id: other-"), ("servers:\n  byzantine: 1", "servers:\n  byzantine: 0"), ("alpha", "omega"),
+    ("steps: 10", "steps: 20"), ("retry_ms: 250", "retry_ms: 251"),
   ])
   func aLaterVersionRefusesAnotherRun(text: String, replacement: String) throws {
     let original = try Repository.text(of: "Tests/Runtime/ByzRunStoreTests/Certified/topology.yaml")

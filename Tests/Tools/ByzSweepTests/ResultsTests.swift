@@ -302,10 +302,21 @@ import Testing
       ([good, diverged, diverged, good], "diverged (random, 0.1)"),
       ([good, .open, good, poor], "unfinished (random, 0.1)"),
       ([good, poor, .lost("gone"), good], "failed (zero, 0.2)"),
+      ([.invalid("no"), .invalid("no"), poor, .invalid("no")], "0.300 (zero, 0.2)"),
       // Nothing is worse than divergence, so the missing result cannot matter.
       ([.open, diverged, poor, good], "0.300 (zero, 0.2)"),
     ]
     for (states, cell) in cases { #expect(try fairTable(metric: "accuracy", states) == "mda\n\"\(cell)\"\n") }
+  }
+
+  @Test func aLuckySeedIsNoWorstCase() throws {
+    let axes = "axes: {faults.worker-6: [zero, random], seed: [1, 2]}\nworst_over: faults.worker-6"
+    let grid = try Grid(yaml: "topology: \(Self.topology)\n\(axes)", file: "grid.yaml")
+    var rows = try rows(of: grid)
+    for (index, accuracy) in [0.1, 0.1, 0.9].enumerated() {
+      rows[index].state = .ended(try summary(accuracy: accuracy))
+    }
+    #expect(SweepTable(rows, of: grid).text(as: .csv) == "accuracy\n1 of 2 unfinished (random)\n")
   }
 
   // MARK: - Progress

@@ -72,7 +72,7 @@ extension Certificate {
 
 extension StrictJSON {
   fileprivate var bytes: [UInt8]? { text.flatMap { [UInt8](hexadecimal: $0.text) } }
-  fileprivate var lines: [String]? { text?.text.split(separator: "\n").map(String.init) }
+  fileprivate var lines: [String]? { text?.lines.map(\.text) }
 }
 
 extension RunDirectory {

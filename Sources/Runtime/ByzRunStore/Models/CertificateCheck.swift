@@ -17,8 +17,8 @@ package struct CertificateCheck: Encodable {
   package private(set) var outcome = Outcome.notCertified
   private(set) var reason = ""
   private var topologyDigest: String
-  /// The lines that only the certificate or only the topology has. Only a run of another format can have any.
-  private(set) var differingSettings: [String] = []
+  /// The settings of the topology that the run's version of this program did not sign, such as newer fields.
+  private(set) var unsignedSettings: [String] = []
   private var modelHash: String?
   private var generation: Int?
   private(set) var signedBy: [String] = []
@@ -57,12 +57,11 @@ package struct CertificateCheck: Encodable {
     }
     modelHash = hash.bytes.hexadecimal
     guard let certificate = Certificate(text) else { throw Failure(description: "the file's certificate is damaged") }
-    let signed = certificate.settings.split(separator: "\n").map(String.init)
-    let own = settings.split(separator: "\n").map(String.init)
-    let hasOtherFormat = signed.first != own.first
+    let signed = SettingLines(certificate.settings, terms: certificate.terms?.settings ?? [])
+    let own = SettingLines(settings, terms: certificate.terms == nil ? [] : topology.settingTerms)
+    let hasOtherFormat = signed.format != own.format
     let run = certificate.run.hexadecimal
-    guard hasOtherFormat ? signed.filter(Self.identifiesRun) == own.filter(Self.identifiesRun) : run == topologyDigest
-    else {
+    guard hasOtherFormat ? signed.missing(in: own).isEmpty : run == topologyDigest else {
       throw Failure(
         description: "the certificate is of a run whose topology has the digest \(run), and this one has "
           + "\(topologyDigest). The file is of another run or was changed, or this is not the topology exactly as the "
@@ -72,10 +71,6 @@ package struct CertificateCheck: Encodable {
     // The members of the run know it by this digest.
     topologyDigest = run
     try check(certificate.terms, in: topology, hasOtherFormat: hasOtherFormat, program)
-    let differences =
-      Set(signed).symmetricDifference(own).sorted()
-      + (certificate.terms.map { Set($0.settings).symmetricDifference(topology.settingTerms).sorted() } ?? [])
-    differingSettings = differences.filter { !$0.hasPrefix("byzsgd ") && !$0.hasPrefix("digest ") }
     generation = certificate.generation
     let signers = certificate.signers(ofModel: hash, in: topology)
     signedBy = signers.map(\.description)
@@ -86,14 +81,10 @@ package struct CertificateCheck: Encodable {
     guard !signers.isEmpty else {
       throw Failure(description: "no server has signed this model: the file or its certificate was changed")
     }
+    unsignedSettings = own.missing(in: signed).map { $0.text.shown(atMost: 200) }
     reason =
       "\(signers.count) of \(topology.quorums.servers.count) servers have signed, and \(signaturesNeeded) are needed"
     if signers.count >= signaturesNeeded { outcome = addedTensors.isEmpty ? .certified : .partlyCertified }
-  }
-
-  /// Whether a line of a digest's text says which run it is, or whose signatures count and how many are needed.
-  private static func identifiesRun(_ line: String) -> Bool {
-    ["run id ", "servers ", "key "].contains(where: line.hasPrefix)
   }
 
   private mutating func check(
@@ -158,11 +149,10 @@ package struct CertificateCheck: Encodable {
       "That relies on the keys in the topology, so confirm its digest with the members of the run.",
       "It does not prove that the model is good, that it has no backdoor, or which data it has learned from.",
     ]
-    if !differingSettings.isEmpty {
+    if !unsignedSettings.isEmpty {
       lines.append(
-        "The run had another version of this program. Not covered: the settings that only the certificate or only the "
-          + "topology has: \(differingSettings.prefix(40).map { "'\($0.shown(atMost: 200))'" }.joined(separator: ", "))"
-          + "\(differingSettings.count > 40 ? ", and more" : "").")
+        "Not covered: the settings of this topology that the run's older version did not sign: "
+          + "\(unsignedSettings.map { "'\($0)'" }.joined(separator: ", ")).")
     }
     if !addedTensors.isEmpty {
       lines.append(
@@ -174,5 +164,24 @@ package struct CertificateCheck: Encodable {
           + "\(DataNames.shown(lackingTensors)).")
     }
     return lines
+  }
+}
+
+/// The lines of a run's digest and terms, as one version of this program writes them.
+private struct SettingLines {
+  /// The line that names the format.
+  let format: ExactText?
+  /// Without those that change with the format.
+  private let settings: [ExactText]
+
+  init(_ digestInput: String, terms: [String]) {
+    let lines = ExactText(digestInput).lines + terms.map { ExactText($0) }
+    format = lines.first
+    settings = lines.filter { $0.after("byzsgd ") == nil && $0.after("digest ") == nil }
+  }
+
+  func missing(in other: SettingLines) -> [ExactText] {
+    let others = Set(other.settings)
+    return settings.filter { !others.contains($0) }
   }
 }

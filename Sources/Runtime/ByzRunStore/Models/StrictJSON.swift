@@ -10,7 +10,13 @@ struct ExactText: Hashable, Comparable, ExpressibleByStringLiteral, CustomString
 
   static func == (left: Self, right: Self) -> Bool { left.text.utf8.elementsEqual(right.text.utf8) }
   static func < (left: Self, right: Self) -> Bool { left.text.utf8.lexicographicallyPrecedes(right.text.utf8) }
-  func hash(into hasher: inout Hasher) { hasher.combine(text) }
+  /// The hash of a `String` takes quadratic time for a long row of accents.
+  func hash(into hasher: inout Hasher) { hasher.combine(Array(text.utf8)) }
+
+  /// The lines that are not empty.
+  var lines: [ExactText] {
+    text.utf8.split(separator: UInt8(ascii: "\n")).map { ExactText(String(decoding: $0, as: UTF8.self)) }
+  }
 
   /// The rest after `prefix`; nil if the text does not begin with it.
   func after(_ prefix: String) -> ExactText? {

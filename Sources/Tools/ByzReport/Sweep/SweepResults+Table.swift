@@ -8,6 +8,8 @@ extension SweepResults {
     package fileprivate(set) var isBest = false
     /// Nil unless all seeds have a result, since the mean of the lucky ones would flatter the combination.
     fileprivate let mean: Double?
+    /// The part of `text` that counts the seeds without a result.
+    fileprivate let exceptions: String
     fileprivate let hasDiverged: Bool
     fileprivate let seedCount: Int
   }
@@ -37,17 +39,22 @@ extension SweepResults {
 
   /// For each value of `bestOver`, takes the value of `worstOver` with the worst mean. Of these, returns the best.
   private func chosenCell(among runs: [Run], maxSeeds: Int) -> Cell {
-    guard !chosenAxes.isEmpty else { return cell(of: runs, maxSeeds: maxSeeds) }
+    // An invalid combination is open neither to attackers nor to sites.
+    let possible = runs.filter { $0.outcome != Run.invalid }
     typealias Choice = (labels: [String], cell: Cell)
     func isWorse(_ one: Choice, than other: Choice) -> Bool { merit(of: one.cell) < merit(of: other.cell) }
-    let worstCases = runs.grouped(by: bestOver.map { [$0] } ?? []).compactMap { _, runs in
+    let worstCases = possible.grouped(by: bestOver.map { [$0] } ?? []).compactMap { _, runs in
       runs.grouped(by: chosenAxes).map { (labels: $0.labels, cell: cell(of: $0.runs, maxSeeds: maxSeeds)) }
         .min(by: isWorse)
     }
     // A worst case that is unknown could be the best one.
     let unknown = worstCases.first { $0.cell.mean == nil && !$0.cell.hasDiverged }
-    guard var chosen = unknown ?? worstCases.max(by: isWorse) else { return cell(of: [], maxSeeds: maxSeeds) }
-    chosen.cell.text += " (\(chosen.labels.joined(separator: ", ")))"
+    guard !chosenAxes.isEmpty, var chosen = unknown ?? worstCases.max(by: isWorse) else {
+      return cell(of: runs, maxSeeds: maxSeeds)
+    }
+    // The mean of the lucky seeds is no worst case.
+    let result = chosen.cell.mean == nil ? chosen.cell.exceptions : chosen.cell.text
+    chosen.cell.text = "\(result) (\(chosen.labels.joined(separator: ", ")))"
     return chosen.cell
   }
 
@@ -64,10 +71,12 @@ extension SweepResults {
     }
     let numbers = statistics.map { [$0.text(isAccuracy: ranking == .accuracy)] } ?? []
     let fewer = !numbers.isEmpty && runs.count < maxSeeds ? ["\(runs.count) of \(maxSeeds) seeds"] : []
+    let exceptions = SeedStatistics.exceptions(among: outcomes)
     return Cell(
-      text: (numbers + fewer + SeedStatistics.exceptions(among: outcomes)).joined(separator: ", "),
+      text: (numbers + fewer + exceptions).joined(separator: ", "),
       mean: statistics?.count == runs.count ? statistics?.mean : nil,
-      hasDiverged: outcomes.contains(Outcome.diverged.rawValue), seedCount: runs.count)
+      exceptions: exceptions.joined(separator: ", "), hasDiverged: outcomes.contains(Outcome.diverged.rawValue),
+      seedCount: runs.count)
   }
 
   /// The table with colours, unless it is unknown which results are good.

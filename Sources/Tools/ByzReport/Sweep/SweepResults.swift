@@ -19,6 +19,9 @@ package struct SweepResults: Codable, Sendable {
 
   /// One seed of one combination.
   package struct Run: Codable, Sendable {
+    /// The outcome of a combination that is not permitted.
+    package static let invalid = "invalid"
+
     /// A value of each axis.
     let labels: [String]
     /// Nil if the grid has no axis of seeds.
