@@ -23,15 +23,6 @@ import Testing
     workers: {count: 4, byzantine: 1}
     """
 
-  /// Freezes `node` as soon as it has saved `step` or a later one. Returns false if its process has ended.
-  private func freeze(_ node: String, after step: Int) -> Bool {
-    let path = files.nodeDirectory(of: node)
-    let names = ["summary.json"] + (step...12).map { "checkpoint-\($0).safetensors" }
-    _ = eventually(in: files.path) { files.process(of: node) != nil }
-    _ = eventually(in: path) { names.contains { FileManager.default.fileExists(atPath: "\(path)/\($0)") } }
-    return files.process(of: node).map { kill($0, SIGSTOP) == 0 } ?? false
-  }
-
   private func expectCertifiedModel(_ comment: Comment) throws {
     #expect(try files.summary().outcome == .completed, comment)
     let model = directory["model.safetensors"]
@@ -58,8 +49,7 @@ import Testing
   }
 
   @Test func anInterruptOnlyEndsTheServiceOfALateNode() throws {
-    let run = try launch(Self.run + "\nquorum: {linger_ms: 600000}")
-    try #require(freeze("worker-3", after: 3))
+    let run = try launch(Self.run + "\nquorum: {linger_ms: 600000}", "--fault", "worker-3=pause:step=3,ms=600000")
     #expect(run.waits(for: "still serving the final model to worker-3"), "\(run.seen)")
     #expect(try files.summary().late == ["worker-3"])
     run.process.interrupt()
