@@ -90,7 +90,9 @@ package final class OwnedDescriptor: Sendable {
 
   /// As `fill`, into a new array.
   package func read(upTo maxCount: Int, from offset: Int? = nil) throws -> [UInt8] {
-    try [UInt8](unsafeUninitializedCapacity: maxCount) { buffer, count in
+    // With a capacity of 0, the initializer writes to the storage that all empty arrays share, which is a data race.
+    guard maxCount > 0 else { return [] }
+    return try [UInt8](unsafeUninitializedCapacity: maxCount) { buffer, count in
       count = try fill(UnsafeMutableRawBufferPointer(start: buffer.baseAddress, count: maxCount), from: offset)
     }
   }
