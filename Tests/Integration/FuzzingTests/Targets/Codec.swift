@@ -38,7 +38,8 @@ extension FuzzTarget {
         claimed == (isVector ? sender : nil),
         "\(message) is of \(sender), but the claimed sender of a vector is \(claimed.map { "\($0)" } ?? "missing")")
       try demand(message.traits.senders.contains(sender.role), "\(sender) cannot send \(message)")
-      try demand((message.step ?? 0) < Run.steps, "\(message) is after the last step")
+      // The final model has the step `Run.steps`. The machines reject other messages of that step.
+      try demand((message.step ?? 0) <= Run.steps, "\(message) is after the final model")
       var writer = codec.with(node: sender)
       writer.generation = codec.generation(in: header)
       let written = writer.header(of: message, number: codec.number(in: header))
