@@ -79,7 +79,10 @@ extension Topology {
 
 extension String {
   /// With escapes for line breaks. A proposer could otherwise add lines, such as keys, by the name of a tensor.
-  var asOneLine: String { unicodeScalars.map { $0 == "\n" ? "\\n" : $0 == "\r" ? "\\r" : String($0) }.joined() }
+  var asOneLine: String {
+    let escapes: [Unicode.Scalar: String] = ["\n": #"\n"#, "\r": #"\r"#, "\\": #"\\"#]
+    return unicodeScalars.map { escapes[$0] ?? String($0) }.joined()
+  }
 }
 
 extension Group {

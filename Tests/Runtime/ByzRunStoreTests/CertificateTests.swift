@@ -137,6 +137,12 @@ import Testing
     #expect(ExactText(settings).lines.count { $0.after("key server-") != nil } == 5)
   }
 
+  @Test func aLineBreakInANameDiffersFromItsEscape() throws {
+    let withBreak = try run.topology(model: Self.model(tensors: #""a\nb": [2]"#))
+    let withBackslash = try run.topology(model: Self.model(tensors: #"'a\nb': [2]"#))
+    #expect(withBreak.digest != withBackslash.digest)
+  }
+
   @Test func addedTensorsAreNotCovered() throws {
     let tensors = [ParameterShape("tied", [2], fanIn: 1)]
     try Safetensors.write([.init(vector: hostile, tensors: tensors)], to: temporary["added"])
