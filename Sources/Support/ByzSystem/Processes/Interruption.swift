@@ -42,7 +42,8 @@ package final class Interruption: @unchecked Sendable {  // Safe: dispatch sourc
     let raised = Raised()
     self.raised = raised
     sources = Self.signals.filter { $0 != SIGHUP || !ignoresHangup }.map { number in
-      let source = DispatchSource.makeSignalSource(signal: number, queue: .global())
+      // A serial queue gets a thread also while parallel work occupies all those of the global queue.
+      let source = DispatchSource.makeSignalSource(signal: number, queue: DispatchQueue(label: "signal"))
       let react: @Sendable () -> Void = {
         if number == SIGINT { raised.isByUser.store(true, ordering: .releasing) }
         raised.flag.store(true, ordering: .releasing)
