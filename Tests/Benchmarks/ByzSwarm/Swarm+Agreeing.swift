@@ -149,7 +149,7 @@ extension Draw {
   fileprivate mutating func restartNearTheEnd(in topology: inout Topology) {
     let quorums = topology.quorums
     if happens(0.3) { topology.faults = topology.faults.filter { $0.key.role == .worker } }
-    let end = Swarm.run(topology).end.seconds * 1000
+    let end = Swarm.run(topology, endsAtViolation: true).end.seconds * 1000
     let step = topology.usualStep
     let honest = shuffled(quorums.serverIDs.filter { topology.faults[$0] == nil })
     for server in honest.prefix(pick([1, 1, 2, .max])) {

@@ -96,9 +96,10 @@ package enum Swarm {
     precisions: [Precision] = Precision.allCases, hooks: Simulation.Hooks = .identity
   ) -> Verdict {
     let topology = scenario(of: kind, seed: seed, steps: steps, servers: servers, precisions: precisions)
-    let result = run(topology, hooks: hooks, endsAtViolation: true)
+    func search() -> Simulation.Result { run(topology, hooks: hooks, endsAtViolation: true) }
+    let result = search()
     var violations = result.violations
-    if violations.isEmpty, seed % repeatedScenarios == 0, run(topology, hooks: hooks).digest != result.digest {
+    if violations.isEmpty, seed % repeatedScenarios == 0, search().digest != result.digest {
       violations.append(
         Violation(
           invariant: .determinism, time: result.end, node: nil,

@@ -102,6 +102,16 @@ import Testing
     #expect(result.end.seconds < 4_000)
   }
 
+  @Test func aSearchGivesUpAnExcusedStallBeforeALateRestart() throws {
+    let restart = "simulation.restarts=[{node: server-0, at_ms: 10000000, after_ms: 1000, disk: true}]"
+    let topology = try Topology(
+      yaml: Self.text, file: "run.yaml", overriding: [restart, "quorum.retry_ms=1"], faults: ["worker-3=silent"])
+    let result = Swarm.run(topology, endsAtViolation: true)
+    #expect(result.violations == [])
+    #expect(result.excusedStall == .awaitedWorker)
+    #expect(result.end.seconds < 10_000)
+  }
+
   /// A Byzantine server could claim the same of any worker.
   @Test func aWorkerThatOnlyOneServerMissesIsNotNamed() throws {
     let links = "simulation.slow_links=[{from: [worker-2], to: [server-1], delay_ms: 60000}]"

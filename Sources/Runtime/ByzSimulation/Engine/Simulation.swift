@@ -142,7 +142,7 @@ package final class Simulation {
   var checker: Checker
   var recovery: RecoveryChecker
   var digest = TraceDigest()
-  var lastProgress = VirtualTime.start
+  var lastProgress = VirtualTime.start { didSet { eventsAtProgress = events } }
   var areFaultyNodesSilent = false
   var catchUps = 0
   let quietTime: VirtualTime
@@ -166,9 +166,10 @@ package final class Simulation {
   var unfinishedNodes: Int
   var gradients: Gradients
   private var events = 0
+  private var eventsAtProgress = 0
   /// Whether to check the machines' own invariants, too. This is slow for many nodes.
   package var checksInvariants = false
-  /// Whether to stop at the first safety violation. Otherwise, a broken protocol can take very long to end.
+  /// Whether to stop at the first safety violation, and early in a stall. Otherwise, a run can take very long to end.
   package var endsAtViolation = false
 
   /// Prepares a run.
@@ -293,7 +294,7 @@ package final class Simulation {
     schedulePlans()
     while unfinishedNodes > 0, let (time, event) = queue.next() {
       now = time
-      if isStalled || awaitsLostWorker { break }
+      if isStalled || awaitsLostWorker || isSearchInVain { break }
       events += 1
       try handle(event)
       if isCutShort { break }
@@ -311,6 +312,12 @@ package final class Simulation {
   }
 
   private var isCutShort: Bool { endsAtViolation && violations.contains { $0.invariant != .liveness } }
+
+  /// Whether a search for violations has spent enough on a run whose stall a faulty worker would excuse anyway. Retries
+  /// could otherwise fill hours until a late restart, and through the ever longer generations after it.
+  private var isSearchInVain: Bool {
+    endsAtViolation && events == eventsAtProgress + 1_000_000 && excuseForStall == .awaitedWorker
+  }
 
   private func handle(_ event: SimulationEvent) throws {
     if let node = event.pausableNode, nodes[node].pausedUntil > now {
