@@ -221,9 +221,9 @@ package struct CodeConsent: Sendable {
     let path = file.path.shown(atMost: 1000)
     let sentence =
       switch location {
-      case .beside where file.source.scripts != nil:
-        "the scripts of \(path) are not beside the topology, or one directory below: read them"
-      case .beside: "\(path) is not beside the topology: read it"
+      case .beside(let named) where file.source.scripts != nil:
+        "the scripts of \(path) are not beside \(named), or one directory below: read them"
+      case .beside(let named): "\(path) is not beside \(named): read it"
       case .run: "code in a run directory may come from an attacker: read \(path)"
       case .nowhere: "the topology has no directory of its own: read \(path)"
       }

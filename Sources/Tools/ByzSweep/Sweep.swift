@@ -325,6 +325,8 @@ extension Sweep {
       let isTriedAgain = kind == .processes || rows.contains { if case .lost = $0.state { true } else { false } }
       let again = isTriedAgain ? "; repeat the command to retry them" : ""
       display.show("\(failed) of \(all) runs failed; results.csv says why\(again)")
+      let first = rows.compactMap(\.conclusion).first { $0.outcome == Outcome.failed.rawValue }
+      if let first { display.show("the first one: \(first.reason.sanitized(atMost: 300))") }
     }
     if ended < all {
       display.show(

@@ -338,6 +338,13 @@ import Testing
     for process in [launcher] + nodes { #expect(try waitForEnd(of: process)) }
   }
 
+  @Test func exportingARunWithoutItsModelsNamesTheOption() throws {
+    #expect(try sweep(grid("{seed: [1]}")).status == 0)
+    let run = "\(directory)/runs/\(try #require(contents("\(directory)/runs").first))"
+    let export = try Program.run("export", run, "\(directory)/model.safetensors")
+    #expect(export.errors.hasSuffix("a sweep keeps them only with --keep\n"), "\(export.errors)")
+  }
+
   @Test func aRunWithoutAResultIsRepeated() throws {
     let path = try grid("{training.steps: [1000000, 10]}")
     let running = try Running(["sweep", path, "--directory", directory, "--jobs", "1"])
@@ -351,6 +358,7 @@ import Testing
     let exitText = "its process was killed by signal 9 (Killed) without a result"
     #expect(result.errors.contains("steps 1000000: \(exitText); the last lines of \(directory)/running/"))
     #expect(result.errors.contains("1 of 2 runs failed; results.csv says why; repeat the command to retry them"))
+    #expect(result.errors.contains("the first one: \(exitText)"))
     let lines = try results().split(separator: "\n")
     #expect(lines[1].contains(",failed,\(exitText),,") && lines[2].contains(",completed,,10,"))
     #expect(result.output.contains("| failed  |"))

@@ -152,7 +152,7 @@ import Testing
     ] {
       let result = try Running(["60", Program.path] + command, program: "/usr/bin/timeout").wait()
       #expect(result.status == 64, "\(command): \(result.status) \(result.errors)")
-      #expect(result.errors.contains("model.python: \(home)/evil.py is not beside the topology"), "\(result.errors)")
+      #expect(result.errors.contains("model.python: \(home)/evil.py is not beside \(post)/"), "\(result.errors)")
     }
     _ = try run("check", topology)
     #expect(!FileManager.default.fileExists(atPath: "\(home)/sent"))
@@ -165,7 +165,7 @@ import Testing
     #expect(try run("check", topology).output.contains("(model.flower): not beside the topology"))
     for command in ["simulate", "launch", "describe"] {
       let result = try run(command, topology)
-      #expect(result.errors.contains("the scripts of \(home) are not beside the topology"), "\(result.errors)")
+      #expect(result.errors.contains("the scripts of \(home) are not beside \(topology)"), "\(result.errors)")
     }
   }
 
@@ -176,7 +176,8 @@ import Testing
       "model: {analytic: quadratic}\nservers: {count: 5}\nworkers: {count: 3}\n", to: "home/own.yaml")
     let grid = try directory.write(
       "topology: \(own)\nset: {training.aggregation: \"python:evil.py:f\"}\naxes: {seed: [1]}\n", to: "post/grid.yaml")
-    #expect(try run("sweep", grid, "--directory", "\(directory.path)/sweep").errors.contains("evil.py is not beside"))
+    let sweep = try run("sweep", grid, "--directory", "\(directory.path)/sweep")
+    #expect(sweep.errors.contains("evil.py is not beside \(grid)"), "\(sweep.errors)")
     let piped = try directory.write(
       "model: {analytic: quadratic}\ntraining: {aggregation: \"python:evil.py:f\"}\nservers: {count: 5}\n"
         + "workers: {count: 3}\n",

@@ -130,9 +130,9 @@ import Testing
     let beside = CodeConsent(beside: path)
     #expect(
       problems(beside, topology.quorums.nodeIDs) == [
-        "t.yaml: training.aggregation: \(root.path)/elsewhere/rules.py is not beside the topology: read it, then add "
+        "t.yaml: training.aggregation: \(root.path)/elsewhere/rules.py is not beside \(path): read it, then add "
           + "--code \(root.path)/elsewhere/rules.py",
-        "t.yaml: faults.worker-1: /x/a.py is not beside the topology: read it, then add --code /x/a.py",
+        "t.yaml: faults.worker-1: /x/a.py is not beside \(path): read it, then add --code /x/a.py",
       ])
     // Each host checks only the code that its nodes execute.
     #expect(problems(beside, [.worker(1)]).count == 1)

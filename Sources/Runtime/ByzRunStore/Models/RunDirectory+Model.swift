@@ -63,13 +63,18 @@ extension RunDirectory {
   package func medianModel(in topology: Topology) throws -> MedianModel {
     let files = modelFiles([.checkpoint], in: topology)
     let every = topology.settings.checkpointEvery
-    var problems = [
-      files.isEmpty
-        ? "\(path) has no model yet: servers save one \(every > 0 ? "after step \(every)" : "at the end") "
+    let hasCompleted = files.isEmpty && readSummary()?.outcome == .completed
+    let lack =
+      if hasCompleted {
+        "\(path) has completed, but its models are not here; a sweep keeps them only with --keep"
+      } else if files.isEmpty {
+        "\(path) has no model yet: servers save one \(every > 0 ? "after step \(every)" : "at the end") "
           + "(checkpoint.every: \(every)), and when they are stopped"
-        : "\(path): no step has models of \(topology.modelsNeeded) servers, the fewest that can outvote "
+      } else {
+        "\(path): no step has models of \(topology.modelsNeeded) servers, the fewest that can outvote "
           + "\(topology.quorums.servers.byzantine) Byzantine"
-    ]
+      }
+    var problems = [lack]
     for step in files.keys.sorted(by: >) {
       if let model = medianModel(of: step, files, in: topology, problems: &problems) { return model }
     }
@@ -78,7 +83,8 @@ extension RunDirectory {
       problems.append(
         "a file of \(server) was rejected: \(String(decoding: reason, as: UTF8.self).sanitized(atMost: 1_000))")
     }
-    if files.keys.allSatisfy({ $0 == 0 }) && !topology.quorums.serverIDs.contains(where: hasCompletedStep) {
+    if !hasCompleted, files.keys.allSatisfy({ $0 == 0 }), !topology.quorums.serverIDs.contains(where: hasCompletedStep)
+    {
       problems.append("according to the files here, no server has completed a step")
     }
     throw RunDirectoryFailure(description: problems.joined(separator: "\n"))

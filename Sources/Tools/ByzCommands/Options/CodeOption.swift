@@ -14,7 +14,8 @@ package struct CodeOption: ParsableArguments {
     name: .customLong("code"),
     help: ArgumentHelp(
       "Allow this Python file, or the Flower app in this directory, to run. A file replaces the topology's file of the "
-        + "same name. Needed if it is not beside the topology, or the topology is in a run directory. Repeatable.",
+        + "same name. Needed if it is not beside the topology or grid that you name, or that is in a run directory. "
+        + "Repeatable.",
       valueName: "file.py"),
     completion: .file(extensions: ["py"]))
   package var files: [String] = []

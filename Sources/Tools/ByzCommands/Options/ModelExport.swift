@@ -89,7 +89,7 @@ struct ModelExport {
   }
 
   private func startProgram() throws -> PythonModel {
-    let (path, admission) = try unwrap(program, "name the Python program of this model")
+    let (path, admission) = try unwrap(program, "name the Python program of this model, as the last argument")
     // A script may load its data before it has made its model.
     let data = try topology.programData(of: topology.nodes(ofSite: model.site)).filter(isDirectory)
     return try model.program(at: path, of: localWorker, reading: data, admission)

@@ -58,8 +58,9 @@ struct VerifyCommand: Command {
   private func verifyModel(in topology: Topology) throws -> Int32 {
     try require(
       topology.quorums.serverIDs.allSatisfy { topology.publicKeys[$0] != nil },
-      "\(options.topology) lacks the servers' public keys. Either the run had no signatures, and so no certificate, or "
-        + "this is not the topology exactly as the nodes ran it, which is the topology.yaml of a run directory")
+      "\(options.topology) lacks the servers' public keys. Either the run had no signatures, as in a simulation, "
+        + "and so no certificate. Or this is not the topology exactly as the nodes ran it, which is the topology.yaml "
+        + "of a run directory")
     if let model = topology.model as? SwiftModel { try require(program == nil, "--program: \(model.caveat)") }
     let sealed = try checkingUsage(of: "--program") {
       try program.map { try SealedProgram(directory: RunDirectory.absolute($0), in: topology) }
