@@ -51,6 +51,12 @@ def test_mnist_is_standardized():
     assert [float(pixels.mean()), float(pixels.std())] == pytest.approx([0, 1], abs=0.02)
 
 
+@pytest.mark.parametrize("part", ["train", "test"])
+def test_mnist_does_not_pass_for_fashion_mnist(part):
+    with pytest.raises(ValueError, match="has mnist, but --dataset is fashion-mnist"):
+        images.read("fashion-mnist", ROOT / "Datasets/mnist", part)
+
+
 @pytest.mark.parametrize(
     "name, content, message",
     [

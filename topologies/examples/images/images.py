@@ -2,7 +2,7 @@
 
 images.yaml trains on MNIST. For another data set, name the directory with its published files:
 
-    byzsgd simulate images.yaml --set data.path=cifar-10-batches-bin -- --dataset cifar10 --network small-resnet
+    byzsgd simulate images.yaml --set data.path=$PWD/cifar-10-batches-bin -- --dataset cifar10
 
 The program uses a GPU if there is one. We have tested it only on CPUs.
 """
@@ -42,13 +42,22 @@ DATASETS = {
     "cifar100": Dataset(100, (3, 32, 32), (0.507, 0.487, 0.441), (0.267, 0.256, 0.276)),
 }
 
+# The files of these two data sets have the same names and sizes. So they are told by their first labels.
+FIRST_LABELS = {
+    (5, 0, 4, 1, 9, 2): "mnist",
+    (7, 2, 1, 0, 4, 1): "mnist",
+    (9, 0, 0, 3, 0, 2): "fashion-mnist",
+    (9, 2, 1, 1, 6, 1): "fashion-mnist",
+}
+
 
 def records(directory, pattern, size, header=0):
     """The records of `size` bytes in all files that match `pattern`, as rows. The files may be gzipped."""
     files = {path.name.removesuffix(".gz"): path for end in (".gz", "") for path in directory.glob(pattern + end)}
     if not files:
+        problem = f"has no {pattern}" if directory.is_dir() else "is no directory"
         raise FileNotFoundError(
-            f"{directory} has no {pattern}: data.path must have the files of --dataset, for CIFAR its binary version"
+            f"{directory} {problem}: data.path must have the files of --dataset, for CIFAR its binary version"
         )
     parts = []
     for _, path in sorted(files.items()):
@@ -76,6 +85,9 @@ def read(name, directory, part):
         prefix = {"train": "train", "test": "t10k"}[part]
         images = records(directory, f"{prefix}-images?idx3-ubyte", pixels, header=16)
         labels = records(directory, f"{prefix}-labels?idx1-ubyte", 1, header=8)[:, 0]
+        found = FIRST_LABELS.get(tuple(labels[:6].tolist()), name)
+        if found != name:
+            raise ValueError(f"{directory} has {found}, but --dataset is {name}; change data.path or --dataset")
     if len(labels) != len(images) or labels.max() >= dataset.classes:
         raise ValueError(f"the files in {directory} do not give each image one of {dataset.classes} classes")
     return images.reshape(-1, *dataset.shape), labels.long()
