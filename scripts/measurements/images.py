@@ -30,6 +30,11 @@ def data_set(name):
     return fields(f"data.path={FASHION}", "model.arguments=[--dataset=fashion-mnist, --network=lenet]")
 
 
+def swept(grid, name, **only):
+    """The table of a grid, for a data set."""
+    return sweep(grid, *data_set(name), f"--code={EXAMPLE}/images.py", only=only)[0]
+
+
 def job(name):
     return [EXAMPLE / "images.yaml", *data_set(name), *fields("faults=null", "training.evaluate_every=500")]
 
@@ -61,10 +66,9 @@ def image_screening():
 def defences(name):
     yield "data", "attack", "FedAvg", *RULE_COLUMNS
     for data in "IID", "Dirichlet 0.3":
-        table, _ = sweep("images", *data_set(name), only={"data": data, "attack": "none"})
+        table = swept("images", name, data=data, attack="none")
         yield data, "none", *(in_percent(cell).replace("none, ", "") for cell in table[1][1:])
-        only = {"data": data, "rule": ",".join(RULES), "attack": ",".join(attacks())}
-        table, _ = sweep("images", *data_set(name), only=only)
+        table = swept("images", name, data=data, rule=",".join(RULES), attack=",".join(attacks()))
         yield data, "the worst", "", *map(in_percent, table[1][1:])
 
 
@@ -81,8 +85,8 @@ def fashion_mnist():
 def image_remedies():
     """settings that may win back what attackers cost on CIFAR-10"""
     yield "settings", "without attack", "worst attack"
-    honest, _ = sweep("images-remedies", *data_set("CIFAR-10"), only={"attack": "none"})
-    attacked, _ = sweep("images-remedies", *data_set("CIFAR-10"), only={"attack": ",".join(attacks())})
+    honest = swept("images-remedies", "CIFAR-10", attack="none")
+    attacked = swept("images-remedies", "CIFAR-10", attack=",".join(attacks()))
     for name, without, worst in zip(honest[0], honest[1], attacked[1]):
         yield name, in_percent(without).replace("none, ", ""), in_percent(worst)
 
