@@ -54,7 +54,7 @@ clients = [
 ]
 test = DataLoader(TensorDataset(*examples("test")), 256)
 server = byzfl.Server({**model, **optimizer, **schedule, **rule, "test_loader": test})
-attack = {"name": "Optimal_ALittleIsEnough", "f": BYZANTINE, "parameters": {**rule, "f": BYZANTINE}}
+attack = {"name": "Optimal_InnerProductManipulation", "f": BYZANTINE, "parameters": {**rule, "f": BYZANTINE}}
 attackers = byzfl.ByzantineClient(attack)
 
 for step in range(STEPS):

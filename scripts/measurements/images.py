@@ -94,7 +94,7 @@ def image_remedies():
 def in_byzfl():
     """one of these runs in ByzFL, too"""
     attacked = job("Fashion-MNIST") + fields("servers={count: 1}", f"training.aggregation={MIXING}")
-    attacked += attacking("little-is-enough:search=1")
+    attacked += attacking("fall-of-empires:search=1")
 
     def ours(seed, directory):
         return PROGRAM, "simulate", *attacked, *fields(f"seed={seed}"), f"--run-directory={directory}"

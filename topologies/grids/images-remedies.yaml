@@ -15,9 +15,9 @@ axes:
   training.learning_rate.initial: [0.5, 1.5]
   attack:
     none:
-    lock-out: {faults.worker-5-6: "lock-out"}
     lock-out:onset=0: {faults.worker-5-6: "lock-out:onset=0"}
     smoothed-fang: {faults.worker-5-6: "smoothed-fang"}
-    little-is-enough:search=1: {faults.worker-5-6: "little-is-enough:search=1"}
+    fang: {faults.worker-5-6: "fang"}
+    fall-of-empires:search=1: {faults.worker-5-6: "fall-of-empires:search=1"}
 worst_over: attack
 best_over: training.learning_rate.initial

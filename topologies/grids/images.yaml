@@ -1,6 +1,6 @@
 # How do three rules defend a convolutional network that trains from scratch? Each rule meets its worst attack, and
-# then gets the better of two learning rates. Documentation/measurements/images.md has the tables, and says how to
-# choose the data set. Plain federated averaging has no defence, so only its runs without attack mean something.
+# then gets the better of two learning rates. Documentation/measurements/images.md has the tables, and the
+# command. Plain federated averaging has no defence, so only its runs without attack mean something.
 name: images
 topology: ../examples/images/images.yaml
 set:
@@ -19,9 +19,9 @@ axes:
   training.learning_rate.initial: [0.5, 1.5]
   attack:
     none:
-    lock-out: {faults.worker-5-6: "lock-out"}
     lock-out:onset=0: {faults.worker-5-6: "lock-out:onset=0"}
     smoothed-fang: {faults.worker-5-6: "smoothed-fang"}
-    little-is-enough:search=1: {faults.worker-5-6: "little-is-enough:search=1"}
+    fang: {faults.worker-5-6: "fang"}
+    fall-of-empires:search=1: {faults.worker-5-6: "fall-of-empires:search=1"}
 worst_over: attack
 best_over: training.learning_rate.initial
