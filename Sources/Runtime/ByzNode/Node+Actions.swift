@@ -14,6 +14,7 @@ import Logging
 /// What the machine asks for.
 extension Node {
   func pass(_ event: Event) throws {
+    guard !isClosing else { return }
     meter.charge(\.links)
     let actions = machine.handle(event, at: started.duration(to: .now))
     meter.charge(\.machine)
@@ -81,7 +82,8 @@ extension Node {
     case .finish:
       try beginDueFailures()
       try sendHeldMessages()
-      lifecycle.finish(.completed)
+      isClosing = true
+      try finishIfAllIsSent()
     case .leak(let message, let sender):
       try (links as? Transport)?.leak(message, of: sender)
     }
@@ -127,6 +129,7 @@ extension Node {
   private func persistResult(with certificate: [SignedStatement]) {
     watchdog.isFinishing = true
     lifecycle.noteResult()
+    doneAt = .now
     guard certificate.isEmpty else { return keep(signatures: certificate) }
     // If the final model could not be written, its file may still have that of a run with other settings.
     if checkpoints.hasFinalModel { updateRestartRecord { try $0.persistCompletion() } }
@@ -174,6 +177,7 @@ extension Node {
     // The node may be killed while it serves its peers.
     if lifecycle.isActive { checkpoints.saveAll(machine.checkpoints) }
     lifecycle.depart(outcome, "\(notice)")
+    doneAt = .now
     logger.notice("\(message)")
   }
 

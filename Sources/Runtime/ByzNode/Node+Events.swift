@@ -14,7 +14,9 @@ import Logging
 /// What arrives from the links, the timers and the other threads.
 extension Node {
   func waitAndHandle() throws {
-    let wait = min(timers.millisecondsToNext ?? .max, millisecondsToNextFailureEvent ?? .max, Health.turnMilliseconds)
+    // No event tells a closing node that its messages have left.
+    let turn = isClosing ? 20 : Health.turnMilliseconds
+    let wait = min(timers.millisecondsToNext ?? .max, millisecondsToNextFailureEvent ?? .max, turn)
     try links.poll(atMost: wait) { event in
       if lifecycle.isActive { try handle(event) }
     }

@@ -55,6 +55,10 @@ package final class Node {
   let started = ContinuousClock.now
   var timers = TimerQueue()
   var lifecycle = Lifecycle.running
+  /// When the node told its peers that it has a result, or that it leaves; nil if it has not.
+  var doneAt: ContinuousClock.Instant?
+  /// Whether the machine has finished, and the node only waits for its last messages to leave.
+  var isClosing = false
   var generation: Int
   var failures: NodeFailures
 
@@ -190,6 +194,7 @@ package final class Node {
     try pass(.start)
     while lifecycle.isActive {
       try waitAndHandle()
+      if isClosing { try finishIfAllIsSent() }
       if case .finishing = lifecycle, !hasUnfinishedWork { try beginServing() }
     }
     watchdog.isFinishing = true
@@ -213,6 +218,15 @@ package final class Node {
     directory.record(StatusEvent(.ended, error: conclusion.reason, outcome: conclusion.outcome), of: id)
     return try record.finish(
       conclusion.outcome, reason: conclusion.reason, traffic: links.report(silentFor: .zero).counters)
+  }
+
+  /// Ends a closing node once its peers have its last messages, or `linger_ms` after it was done.
+  ///
+  /// On a slow link, the message that it is done waits behind a model, although the peer may have that from another
+  /// server. Without the message, the peer would wait for this node as if its host were rebooting.
+  func finishIfAllIsSent() throws {
+    let mayWait = doneAt.map { .now - $0 < .milliseconds(topology.settings.lingerMilliseconds) } ?? false
+    if try !mayWait || !links.report(silentFor: .zero).isSending { lifecycle.finish(.completed) }
   }
 
   /// Writes the node's result, so that a launcher need not wait until late peers have been served.

@@ -76,6 +76,8 @@ package struct LinkReport: Codable, Sendable {
   package var silentPeers: [SilentPeer] = []
   /// The peers that should connect to this server, and never have.
   package var unconnectedPeers: [NodeID] = []
+  /// Whether messages to connected peers are under way, which closing the links could lose.
+  package var isSending = false
   /// The CPU time of the separate process with the sockets, if there is one.
   package var cpuSeconds = 0.0
 }

@@ -134,7 +134,12 @@ extension Transport {
     let silent = (dialed.map(\.peer).filter { $0 < codec.node } + others).filter { isSilent($0, since: start) }
     return LinkReport(
       counters: counters, silentPeers: silent.map { LinkReport.SilentPeer(peer: $0, condition: condition(of: $0)) },
-      unconnectedPeers: others.filter { !accepted.hasEverConnected($0) })
+      unconnectedPeers: others.filter { !accepted.hasEverConnected($0) }, isSending: isSending)
+  }
+
+  private var isSending: Bool {
+    dialed.contains { $0.problem == nil && $0.connections.isSending(to: $0.peer, from: $0.queue) }
+      || admitted.contains { listener?.connections.isSending(to: $0, from: accepted.queues[$0]) == true }
   }
 
   func isSilent(_ peer: NodeID, since start: ContinuousClock.Instant) -> Bool {

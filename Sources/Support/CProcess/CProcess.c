@@ -110,6 +110,11 @@ int64_t byz_bytes_written(int descriptor) {
   return (int64_t)info.tcpi_bytes_acked + waiting;
 }
 
+bool byz_has_unacknowledged_bytes(int descriptor) {
+  int waiting = 0;
+  return byz_bytes_written(descriptor) >= 0 && ioctl(descriptor, SIOCOUTQ, &waiting) == 0 && waiting > 0;
+}
+
 int byz_peer_address(int descriptor, char *text, size_t length) {
   struct sockaddr_storage address;
   socklen_t size = sizeof address;

@@ -42,6 +42,28 @@ import Testing
     #expect(server.transport.counters.dropped.isEmpty && worker.transport.counters.dropped.isEmpty)
   }
 
+  @Test(arguments: [Medium.ipc, .tcp], [Role.server, .worker])
+  func aNodeIsSendingUntilItsPeerHasReadOrGone(over medium: Medium, role: Role) throws {
+    let network = try TestNetwork(medium, dimension: Self.dimension)
+    let (senderID, receiverID) = role == .server ? (NodeID.server(0), NodeID.worker(0)) : (.worker(0), .server(0))
+    let kind: VectorKind = role == .server ? .model : .momentum
+    let sender = try network.node(senderID)
+    var isSending: Bool { sender.transport.report(silentFor: .zero).isSending }
+    do {
+      let receiver = try network.node(receiverID)
+      try role == .server ? meet(sender, receiver) : meet(receiver, sender)
+      try sender.send(.vector(kind, step: 0, Self.numbers), to: receiverID)
+      try sender.send(.done([]), to: receiverID)
+      #expect(isSending)
+      #expect(try run(sender, receiver) { !isSending })
+      // The sender has nothing left to do.
+      #expect(try run(receiver) { receiver.has(.done([]), from: senderID) })
+      try sender.send(.vector(kind, step: 1, Self.numbers), to: receiverID)
+      #expect(isSending)
+    }
+    #expect(try run(sender) { !isSending })
+  }
+
   /// The credits for the first window are lost with the receiver.
   @Test(arguments: [Role.server, .worker]) func aRestartedReceiverGetsTheVector(role: Role) throws {
     let network = try TestNetwork(.tcp, dimension: Self.dimension)

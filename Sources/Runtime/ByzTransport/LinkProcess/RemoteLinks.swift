@@ -111,7 +111,7 @@ extension RemoteLinks {
     }
     return LinkReport(
       counters: latestReport.counters + previousCounters, silentPeers: latestReport.silentPeers,
-      unconnectedPeers: latestReport.unconnectedPeers)
+      unconnectedPeers: latestReport.unconnectedPeers, isSending: latestReport.isSending)
   }
 
   package var linkCPUSeconds: Double { previousCPUSeconds + latestReport.cpuSeconds }

@@ -18,6 +18,9 @@ struct SendQueue {
     credit != nil || !urgent.isEmpty || (current == nil ? !outbox.isEmpty : sent - credited < Pieces.window)
   }
 
+  /// Whether nothing waits, and the peer owes no credit. Pieces without one may still be at a forwarder.
+  var isIdle: Bool { current == nil && outbox.isEmpty && urgent.isEmpty && sent - credited < Pieces.creditInterval }
+
   mutating func put(_ message: OutgoingMessage, in slot: Message.Slot, atMost maxCount: Int) {
     if message.isUrgent {
       urgent.put(message, in: slot, atMost: maxCount)

@@ -123,6 +123,15 @@ struct Connections {
     }
   }
 
+  /// Whether `peer` is connected, and messages to it wait in `queue` or in the kernel.
+  ///
+  /// libzmq's own queue lies between the two. It cannot be seen, but on a slow link it keeps the kernel's full.
+  func isSending(to peer: NodeID, from queue: SendQueue?) -> Bool {
+    connections.contains { descriptor, connection in
+      connection.peer == peer && (queue?.isIdle == false || byz_has_unacknowledged_bytes(descriptor))
+    }
+  }
+
   /// Counts a message, whose sender is nil if it is not known.
   ///
   /// - Parameter route: the routing ID, if the peer has dialed this node.

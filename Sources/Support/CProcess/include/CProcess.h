@@ -9,6 +9,7 @@
 #define C_PROCESS_H
 
 #include <spawn.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -59,6 +60,9 @@ int64_t byz_bytes_read(int descriptor);
 
 // At least how many bytes this process has written to a TCP connection; -1 if the kernel does not report that.
 int64_t byz_bytes_written(int descriptor);
+
+// Whether this is a TCP connection whose other end has not acknowledged all that was written to it.
+bool byz_has_unacknowledged_bytes(int descriptor);
 
 // The offset of the next written bytes of a file, at `offset` or later: files may have holes. Returns the end of the
 // file if there are none, and `offset` if the file system does not report that.
