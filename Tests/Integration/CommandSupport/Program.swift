@@ -128,7 +128,8 @@ struct RunFiles {
 func waitForEnd(of pid: pid_t) throws -> Bool {
   let watch = Process()
   watch.executableURL = URL(filePath: "/usr/bin/timeout")
-  watch.arguments = ["20", "tail", "--pid=\(pid)", "-f", "/dev/null"]
+  // The threads of the tests block SIGTERM, and their children inherit that.
+  watch.arguments = ["--signal=KILL", "20", "tail", "--pid=\(pid)", "-f", "/dev/null"]
   try watch.run()
   watch.waitUntilExit()
   return watch.terminationStatus == 0

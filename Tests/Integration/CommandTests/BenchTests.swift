@@ -142,8 +142,11 @@ import Testing
     let steps = inALaunch ? 1_000_000 : 100
     let run = try Running(["links", topology, "--set", "training.steps=\(steps)"], program: Program.benchPath)
     #expect(run.waits(for: "0/9"))
-    while inALaunch && !hasLaunched(run.process.processIdentifier) { sched_yield() }
+    let process = run.process.processIdentifier
+    while inALaunch && run.process.isRunning && !hasLaunched(process) { sched_yield() }
     run.process.interrupt()
+    // Another thread prepares the launch for signals. On a busy host, it can finish after the first node has started.
+    if try !waitForEnd(of: process) { run.process.interrupt() }
     let result = try run.wait()
     #expect(result.status == 130 && result.output.isEmpty)
   }

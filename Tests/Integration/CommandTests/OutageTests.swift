@@ -89,8 +89,10 @@ import Testing
     defer { hosts.cleanUp() }
     let run = try launchEndless(hosts)
     let mark = "\(try hosts.remoteDirectory("alpha"))/launch.json"
-    rename(mark, "\(mark).away")
     try hosts.unplug("alpha")
+    // A session that is still connected would write the file again.
+    #expect(run.waits(for: "alpha is unreachable"))
+    rename(mark, "\(mark).away")
     hosts.plugIn("alpha")
     #expect(run.waits(for: "alpha: it reported: "))
     rename("\(mark).away", mark)

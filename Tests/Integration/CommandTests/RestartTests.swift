@@ -34,7 +34,7 @@ import Testing
     let running = try Running(
       ["600", Program.path, "node", node, "\(files.path)/topology.yaml", "--run-directory", files.path],
       program: "/usr/bin/timeout")
-    #expect(running.waits(for: ", its first"), "\(node)")
+    try #require(running.waits(for: ", its first"), "\(node)")
     return running
   }
 
