@@ -128,7 +128,7 @@ def rule_speed():
     yield "rule", "7 inputs", "15 inputs"
     for rule in rules.split():
         rows = bench("aggregation", f"--rule={rule}", "--inputs=7", "--inputs=15", "--dimension=1000000", "--seconds=2")
-        yield f"`{rule}`", *(f"{1e3 * row['one_thread']['median']:.0f}" for row in rows)
+        yield f"`{rule}`", *(f"{1e3 * row['one_thread']['median']:.1f}" for row in rows)
 
 
 def mda_search():
