@@ -128,7 +128,7 @@ def rare_rows():
     """three rules on an embedding whose rows few workers change"""
     yield "rule", "without attack", "two workers run `smoothed-fang`"
     for rule in "guarded-mda", "caf", "mda":
-        result = searched([MODELS / "ratings.yaml", f"--rules={rule}"], attacks=["smoothed-fang"])
+        result = searched([MODELS.with_name("ratings.yaml"), f"--rules={rule}"], attacks=["smoothed-fang"])
         yield f"`{rule}`", with_loss(result["without_attack"]), with_loss(result["worst"])
 
 
