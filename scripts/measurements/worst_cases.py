@@ -85,12 +85,12 @@ def harder_cases():
         "IID, 6 of 20 workers attack": (fields("workers={count: 20, byzantine: 6}"), IID),
     }
     for name, (options, similar) in cases.items():
-        result = searched(MNIST + options, attacks=and_worst_three("smoothed-fang", similar), seeds=1)
+        result = searched(MNIST + options, attacks=and_strongest("smoothed-fang", similar), seeds=1)
         yield name, value_of(result["without_attack"]), named(result["worst"])
 
 
-def and_worst_three(attack, data):
-    return list(dict.fromkeys([attack, *worst_first(data)[:3]]))
+def and_strongest(attack, data):
+    return list(dict.fromkeys([attack, "lock-out", *worst_first(data)[:3]]))
 
 
 def other_settings():
@@ -105,7 +105,7 @@ def other_settings():
     yield "settings", IID, SKEWED
     for name, change in changes.items():
         results = [
-            searched(JOBS[data] + change, attacks=and_worst_three("last-step", data), seeds=1) for data in (IID, SKEWED)
+            searched(JOBS[data] + change, attacks=and_strongest("last-step", data), seeds=1) for data in (IID, SKEWED)
         ]
         yield name, *(named(result["worst"]) for result in results)
 
@@ -120,7 +120,7 @@ def other_models():
     }
     yield "model", "without attack", "worst attack"
     for name, job in jobs.items():
-        result = searched(job, attacks=and_worst_three("smoothed-fang", IID), seeds=1)
+        result = searched(job, attacks=and_strongest("smoothed-fang", IID), seeds=1)
         yield name, value_of(result["without_attack"]), named(result["worst"])
 
 
