@@ -52,8 +52,7 @@ class Result:
         if self.repeated_row == self.rows[0]:
             caption += f" At commit {self.repeated_at}, the first row was the same."
         elif self.repeated_row:
-            changes = [f"{new} instead of {old}" for old, new in zip(self.rows[0], self.repeated_row) if old != new]
-            caption += f" At commit {self.repeated_at}, the first row had {', and '.join(changes)}."
+            caption += f" At commit {self.repeated_at}, the first row was: {'; '.join(self.repeated_row)}."
         lines = [*textwrap.wrap(f"*{caption}", 120, break_on_hyphens=False), f"Command: `scripts/measure {name}`.*"]
         return "\n".join([f"{START}{name} -->", "", *table, "", *lines, "", END])
 

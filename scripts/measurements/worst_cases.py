@@ -174,7 +174,7 @@ def distant_servers():
         ("1 s", "two at 100 ms"): "{gradient_ms: 1000, slow_ms: {server-0: 100, server-1: 100}}",
         ("2 min", "one at 200 ms"): "{gradient_ms: 120000, slow_ms: {server-0: 200}}",
     }
-    yield "a gradient takes", "distant servers", "workers attack", "a server helps them", "with the fault"
+    yield "a gradient takes", "distant servers", "workers attack", "a server helps them", "fault of that server"
     for labels, network in networks.items():
         job = MNIST + fields(f"simulation={network}", "quorum={retained_steps: 5}")
         _, worst = min(in_parallel(lambda faults: (simulate(job + attacking(*faults))["accuracy"], faults), attacks))
@@ -232,17 +232,17 @@ def cleared_memories():
     attack = attacking("split-growth", "split-growth")
     false_votes = attacking("split-growth", "split-growth + false-votes")
     cases = [
-        ("no restart", attack + never),
-        ("a server restarts", attack + restart + never),
-        ("a server restarts", attack + restart),
-        ("the attacking server also sends false votes", false_votes + never),
-        ("the attacking server also sends false votes", false_votes),
+        ("no restart, without clearing", attack + never),
+        ("a server restarts, without clearing", attack + restart + never),
+        ("the same with clearing", attack + restart),
+        ("the attacking server also sends false votes, without clearing", false_votes + never),
+        ("the same with clearing", false_votes),
     ]
 
     def span(counts):
         return " to ".join(map(str, sorted({min(counts), max(counts)})))
 
-    yield "case", "times cleared", "accuracy, and that of seeds 1 to 3", "loss", "steps with equal models"
+    yield "case", "times cleared", "accuracy, and that of seeds 1 to 3", "loss", "steps with equal models, of 500"
     for name, options in cases:
         runs = summaries(JOBS[SKEWED] + options)
         cleared = span([len(run["agreement"]["counts"]["memory_cleared_at"]) for run in runs])
@@ -283,11 +283,11 @@ def attacked_waits():
     # The two delays are the longest for which servers still wait, with short and with long gradients.
     cases = {
         "none": ("none", "none", (0, 0)),
-        "the round trip": ("straggle", "slow:ms=DELAY", (588, 480000)),
+        "for the round trip, in the grace period": ("straggle", "slow:ms=DELAY", (588, 480000)),
         "for stragglers": ("none", "straggle", (0, 0)),
-        "for support, and before a fetch": ("shut-out + early-votes", "shut-out", (0, 0)),
+        "for a decided vector": ("shut-out + early-votes", "shut-out", (0, 0)),
         "for votes": ("straggle + false-votes + shut-out", "false-votes", (0, 0)),
-        "the round trip, after a dispute": ("straggle", "shut-out + slow:step=2,ms=DELAY", (1605, 601000)),
+        "for the round trip, after a dispute": ("straggle", "shut-out + slow:step=2,ms=DELAY", (1605, 601000)),
         "for stragglers, after a dispute": ("straggle + false-votes + shut-out", "straggle + false-votes", (0, 0)),
     }
     job = QUADRATIC + fields(f"training.steps={steps}", "training.gather_every=1")
