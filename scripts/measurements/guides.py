@@ -22,7 +22,7 @@ from worst_cases import IID, SKEWED, without_and_worst
 
 
 def privacy_cost():
-    """the accuracy with differential privacy, without attack and under the worst of four"""
+    """the accuracy with differential privacy, without attack and under the worst of five"""
     rules = "guarded-mda", "smea", "caf"
     program = f"--code={ROOT}/topologies/examples/digits/private.py"
     yield "epsilon", *(f"`{rule}`" for rule in rules)
