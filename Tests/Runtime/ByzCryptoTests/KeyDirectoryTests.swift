@@ -20,10 +20,15 @@ import Testing
     }
   }
 
-  @Test func onlyTheOwnerCanReadAKey() throws {
-    // Independent of the user's umask.
-    let mask = umask(0)
-    defer { umask(mask) }
+  /// It has its own process, since the umask applies to the files of all threads.
+  @Test func onlyTheOwnerCanReadAKey() async {
+    await #expect(processExitsWith: .success) {
+      umask(0)
+      try KeyDirectoryTests().checkModesOfNewKey()
+    }
+  }
+
+  private func checkModesOfNewKey() throws {
     let made = try directory.makeSecretKey(of: "server-0")
     #expect(try directory.secretKey(of: "server-0").publicKey == made.publicKey)
     #expect(try mode(directory.path) == 0o700 && mode(directory.file(of: "server-0")) == 0o600)

@@ -31,7 +31,7 @@ import Testing
     #expect(received.map(\.bytes.first) == [3, 9, 9, 4])
   }
 
-  /// It has its own process, since it takes all descriptors.
+  /// It has its own process, since the limit on descriptors applies to all threads.
   @Test func aFileWaitsForAFreeDescriptor() async {
     await #expect(processExitsWith: .success) {
       let ends = try OwnedDescriptor.socketPair()
@@ -39,15 +39,28 @@ import Testing
       let there = Channel(ends.1)
       let payload = SharedBytes(try VectorFileTests().file(of: 7))
       try #require(try there.write(ChannelMessage(kind: .message, payload: payload)))
-      var limit = rlimit(rlim_cur: 100, rlim_max: 100)
-      try #require(setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0)
-      var flood: [OwnedDescriptor] = []
-      while let taken = try? OwnedDescriptor("/dev/null") { flood.append(taken) }
-      #expect(try here.next() == nil)
-      flood.removeLast()
+      let early = try withoutFreeDescriptors { try here.next() }
+      #expect(early == nil)
       let received = try #require(try here.next()?.payload)
       #expect(received.bytes.last == 7)
-      withExtendedLifetime((flood, received, there)) {}
+      withExtendedLifetime((received, there)) {}
     }
   }
+}
+
+/// Runs `body` while this process can get no new descriptor. Unlike a full table of descriptors, a limit of 0 also
+/// holds if another thread closes one.
+private func withoutFreeDescriptors<Value>(_ body: () throws -> Value) throws -> Value {
+  // An exit test begins while the main thread is still on its way into `dispatch_main`. There Dispatch opens an eventfd
+  // for the main queue, and traps if it cannot. This function of Dispatch opens it now, and it is opened only once.
+  if let openHandle = dlsym(dlopen(nil, RTLD_NOW), "_dispatch_get_main_queue_handle_4CF") {
+    _ = unsafeBitCast(openHandle, to: (@convention(c) () -> Int32).self)()
+  }
+  let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+  var usual = rlimit()
+  try #require(getrlimit(resource, &usual) == 0)
+  var exhausted = rlimit(rlim_cur: 0, rlim_max: usual.rlim_max)
+  try #require(setrlimit(resource, &exhausted) == 0)
+  defer { setrlimit(resource, &usual) }
+  return try body()
 }
