@@ -16,6 +16,8 @@ undo_all() {
   trap - EXIT
   # A second signal must not end the clean-up.
   trap : INT TERM HUP
+  # Tiers are called run, and have their own name in the verdict.
+  [ "$status" -eq 0 ] || [ "${0##*/}" = run ] || note_failure "the test ${0##*/}"
   for command in "${undoing[@]}"; do $command || true; done
   if [ "$status" -ne 0 ] && [ -n "${BYZSGD_KEEP:-}" ]; then
     echo "The files of the failed test are in $work." >&2
@@ -33,6 +35,7 @@ log() { echo "  $*" >&2; }
 
 fail() {
   echo "FAILED: $*" >&2
+  note_failure "$*"
   exit 1
 }
 

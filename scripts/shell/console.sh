@@ -138,5 +138,5 @@ type_on() {
 rejects() {
   printf '%s\n' '```'"$1" "$2" '```' >"$work/sample.md"
   rm -f "$work"/*.input
-  ! (type_document "$work/sample.md") 2>/dev/null || fail "a document with '$2' should fail"
+  ! (TEST_FAILURES="" type_document "$work/sample.md") 2>/dev/null || fail "a document with '$2' should fail"
 }

@@ -4,6 +4,8 @@
 # By default it is that of .build/release, which is brought up to date first. BYZSGD_BUILD names the directory of
 # another release build, and BYZSGD_EXECUTABLE another program. These are used as they are.
 
+# shellcheck source=scripts/shell/failures.sh
+source "$(dirname "${BASH_SOURCE[0]}")/failures.sh"
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$(realpath --canonicalize-missing "${BYZSGD_BUILD:-$root/.build/release}")
 program=$(realpath --canonicalize-missing "${BYZSGD_EXECUTABLE:-$build/byzsgd}")
@@ -18,6 +20,8 @@ build_project() {
     echo "Nothing is built, since BYZSGD_BUILD names $build." >&2
     return
   fi
+  # The build would do this, too, but a missing package should not be called a failed build.
+  "$root/scripts/setup"
   "$root/scripts/build" "$@"
   # The first build has only now made the link .build/release.
   build=$(realpath "$build")
@@ -35,6 +39,7 @@ require_files() {
   for file in "$@"; do
     [ ! -e "$file" ] || continue
     echo "$file is missing: build it, or unset BYZSGD_BUILD and BYZSGD_EXECUTABLE." >&2
+    note_failure "$file is missing"
     exit 1
   done
 }
