@@ -289,6 +289,18 @@ def test_a_dry_run_overwrites_no_model_beside_the_code(project):
     assert model.read_text() == "trained"
 
 
+def test_neither_a_dry_run_nor_a_run_overwrites_data(project: Project) -> None:
+    earlier = project.path / "data/final.npz"
+    earlier.parent.mkdir()
+    earlier.write_text("trained")
+    project.write(TRUSTED.replace("count: 3", "count: 1") + "data: {path: data}\n")
+    project.byzsgd("describe", "run.yaml")
+    assert earlier.read_text() == "trained"
+    project.run("launch")
+    assert earlier.read_text() == "trained"
+    assert project.model()
+
+
 def test_a_site_without_examples_takes_part(project):
     project.write(quirk="empty site")
     project.run("simulate")

@@ -1,22 +1,26 @@
 """The working directory of a Flower app, or of a site's sealed program.
 
 Programs read and write by relative paths, and all workers of a host run the same one. So each process runs in a plain
-copy of the program's directory, with a link to each entry of the data directory. A worker's copy lasts across restarts,
-and any other is thrown away. This module imports no other of the package.
+copy of the program's directory, with read-only links to the data. A worker's copy lasts across restarts, and any other
+is thrown away. This module imports no other of the package.
 """
 
 from __future__ import annotations
 
 import contextlib
+import ctypes
+import filecmp
 import glob
 import hashlib
 import json
 import os
+import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import IO, Any, cast
 
 # The file in a working directory that says which version of each file was copied there.
 VERSIONS = ".copied.json"
@@ -25,6 +29,8 @@ PROJECT_FILES = "LICENSE", "README.md", "pyproject.toml"
 MAX_OBSTACLES = 10
 # What shows that a directory has a Python environment, keys or a run.
 FOREIGN_PATTERNS = "pyvenv.cfg", "conda-meta", "*.secret", "nodes/server-[0-9]*", "nodes/worker-[0-9]*"
+# A directory of data with more entries gets one link, since a link for each file would delay the start.
+MAX_MIRRORED_ENTRIES = 100
 
 
 def enter(program: str, order: dict[str, Any]) -> str:
@@ -50,10 +56,12 @@ def enter(program: str, order: dict[str, Any]) -> str:
         raise OSError(f"both {source} and the data directory {data} have {common[0]}: rename or remove one of the two")
     remove_links_and_modules(working, files)
     copy(files, source, working)
-    for name, target in links.items():
-        set_aside(working / name)
-        (working / name).parent.mkdir(parents=True, exist_ok=True)
-        (working / name).symlink_to(target)
+    # In a sandbox, the data are read-only already.
+    if links and not (order["is_sealed"] and is_read_only(order["data"])):
+        mirror(links, working.resolve(), order["max_megabytes"])
+    else:
+        for name, target in links.items():
+            link(working / name, target)
     os.chdir(working)
     # An app of the user's own runs from the copy, since it may save its model beside its code.
     code = source if order["is_sealed"] else working
@@ -102,6 +110,80 @@ def data_links(data: Path, source: Path) -> dict[Path, Path]:
     if data.is_relative_to(source.resolve()):
         places.append(data.relative_to(source.resolve()))
     return {**links, **dict.fromkeys(places, data)}
+
+
+def link(path: Path, target: Path) -> None:
+    set_aside(path)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.symlink_to(target)
+
+
+def mirror(links: dict[Path, Path], working: Path, max_megabytes: int) -> None:
+    """Shows the data in `working` as new directories with read-only links. A file that stays writable is copied."""
+    root = read_only_root()
+    linked = set()
+    size = 0
+    pending = [(working / name, target, {working}) for name, target in links.items()]
+    while pending:
+        path, source, ancestors = pending.pop()
+        source = Path(os.path.realpath(source))
+        target = root / source.relative_to("/")
+        if source in ancestors:
+            continue
+        if os.path.isdir(source) and os.access(source, os.R_OK) and not is_linked_whole(target):
+            if not path.is_dir():
+                set_aside(path)
+                path.mkdir(parents=True)
+            entries = [entry for entry in source.iterdir() if not (os.path.isdir(entry) and is_foreign(entry))]
+            pending += [(path / entry.name, entry, ancestors | {source}) for entry in entries]
+        # A copy of a module would count as the app's own code.
+        elif not (os.access(target, os.W_OK) and target.is_file()) or path.suffix in MODULE_SUFFIXES:
+            link(path, target)
+            linked.add(str(path))
+        elif (size := size + source.stat().st_size) > max_megabytes * 1e6:
+            raise OSError(
+                "bubblewrap cannot protect the data on this host, so each worker gets a copy, which exceeds "
+                f"launch.max_megabytes ({max_megabytes}) in {source.parent}: make the data read-only"
+            )
+        elif not (path.is_file() and filecmp.cmp(source, path)):
+            set_aside(path)
+            shutil.copy2(source, path)
+
+    def copy_on_write(event: str, arguments: tuple[Any, ...]) -> None:
+        """Replaces a link by a copy before Python opens it for writing, which would fail."""
+        if event == "open" and arguments[2] & (os.O_WRONLY | os.O_RDWR) and not isinstance(arguments[0], int):
+            directory, name = os.path.split(os.fsdecode(arguments[0]))
+            path = os.path.join(os.path.realpath(directory), name)
+            if path in linked and os.path.islink(path) and os.path.isfile(original := os.readlink(path)):
+                os.unlink(path)
+                shutil.copyfile(original, path)
+
+    sys.addaudithook(copy_on_write)
+
+
+def read_only_root() -> Path:
+    """Mounts all files again, read-only and only for this process and its children. Returns where, or else /."""
+    # The process that removes this directory starts first, so it does not see the mount.
+    root = temporary_directory()
+    command = ["bwrap", "--dev-bind", "/", "/", "--ro-bind", "/", root, "/bin/sh", "-c", "echo $$; read _"]
+    pipes: dict[str, Any] = dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.PIPE)
+    with contextlib.suppress(OSError, ValueError), subprocess.Popen(command, **pipes) as helper:
+        pid = int(cast(IO[bytes], helper.stdout).readline())
+        # For root, bubblewrap makes no user namespace, so entering that fails.
+        for kind in "user", "mnt":
+            with open(f"/proc/{pid}/ns/{kind}") as namespace:
+                ctypes.CDLL(None).setns(namespace.fileno(), 0)
+    return Path(root if is_read_only(root) else "/")
+
+
+def is_read_only(path: str | Path) -> bool:
+    return bool(os.statvfs(path).f_flag & os.ST_RDONLY)
+
+
+def is_linked_whole(directory: Path) -> bool:
+    """Whether a directory is large and read-only, and has only plain files: a link could lead to a writable one."""
+    are_plain = [entry.is_file(follow_symlinks=False) for entry in os.scandir(directory)]
+    return len(are_plain) > MAX_MIRRORED_ENTRIES and all(are_plain) and is_read_only(directory)
 
 
 def files_to_copy(source: Path, skipped: set[Path], max_megabytes: int) -> Iterator[Path]:
