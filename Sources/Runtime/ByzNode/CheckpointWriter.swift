@@ -13,17 +13,18 @@ final class CheckpointWriter: Sendable {
   private let node: NodeID
   private let directory: RunDirectory
   private let logger: Logger
-  private let saved: @Sendable (Checkpoint) -> Void
+  private let post: @Sendable (NodeEvent) -> Void
   private let pendingCount = Atomic(0)
   private let failure = Mutex<String?>(nil)
+  private let lacksRoom = Atomic(false)
   private let isFinalModelWritten = Atomic(false)
 
-  /// - Parameter saved: gets each checkpoint once it is on the disk, on the writer's thread.
+  /// - Parameter post: gets what is on the disk, on the writer's thread.
   init(
     of node: NodeID, in topology: Topology, directory: RunDirectory, logger: Logger,
-    saved: @escaping @Sendable (Checkpoint) -> Void
+    post: @escaping @Sendable (NodeEvent) -> Void
   ) {
-    self.saved = saved
+    self.post = post
     self.topology = topology
     self.node = node
     self.directory = directory
@@ -53,10 +54,16 @@ final class CheckpointWriter: Sendable {
     isWritten.wait()
   }
 
+  /// Keeps the checkpoint of `step`, which a quorum has. No file is deleted meanwhile, since this thread does both.
+  func keep(step: Int) {
+    thread.perform { [self] _ in directory.markCommonStep(step, of: node, in: topology) }
+  }
+
   private func enqueue(_ checkpoint: Checkpoint) {
     pendingCount.add(1, ordering: .relaxed)
     thread.perform { [self] _ in
       write(checkpoint)
+      post(.listed(Set(directory.checkpointSteps(of: node, in: topology))))
       pendingCount.subtract(1, ordering: .relaxed)
     }
   }
@@ -67,10 +74,11 @@ final class CheckpointWriter: Sendable {
       if isFinal { isFinalModelWritten.store(false, ordering: .relaxed) }
       try directory.write(checkpoint, of: node, in: topology)
       if isFinal { isFinalModelWritten.store(true, ordering: .relaxed) }
-      saved(checkpoint)
+      post(.saved(checkpoint))
       if failure.withLock({ $0.take() }) != nil { logger.info("checkpoints can be written again") }
     } catch {
       let reason = (error as? WriteFailure)?.reason ?? "\(error)"
+      lacksRoom.store((error as? WriteFailure)?.isDiskFull == true, ordering: .relaxed)
       guard failure.withLock({ exchange(&$0, with: reason) }) == nil else { return }
       logger.warning("\(error); the node continues, and tries again at the next checkpoint")
     }
@@ -78,6 +86,9 @@ final class CheckpointWriter: Sendable {
 
   /// Why the last checkpoint could not be written; nil if it could.
   var writeFailure: String? { failure.withLock { $0 } }
+
+  /// Whether a full disk has caused `writeFailure`.
+  var isDiskFull: Bool { lacksRoom.load(ordering: .relaxed) }
 
   /// Whether the newest final model has been written.
   var hasFinalModel: Bool { isFinalModelWritten.load(ordering: .relaxed) }

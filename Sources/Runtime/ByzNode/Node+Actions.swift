@@ -9,6 +9,7 @@ import ByzText
 import ByzTopology
 import ByzTransport
 import ByzVectorStore
+import Foundation
 import Logging
 
 /// What the machine asks for.
@@ -50,8 +51,11 @@ extension Node {
       // A worker's final model has a file of its own, without the momentum.
       let momentum = id.role == .worker ? [Checkpoint(step: checkpoint.step, momentum: checkpoint.momentum)] : []
       checkpoints.saveAndWait([checkpoint] + momentum)
+      if id.role == .server, topology.agreesOnInputs { try ensureSaved(finalCheckpoint: checkpoint) }
     case .save(let checkpoint):
       checkpoints.save(checkpoint)
+    case .keepCheckpoint(let step):
+      checkpoints.keep(step: step)
     case .warn(let warning):
       logger.warning("\(warning)")
       if case .otherCertificate = warning { record.note(warnings: ["\(warning)"]) }
@@ -106,6 +110,25 @@ extension Node {
     timers.cancelAllButFaults()
     checkpoints.saveAndWait(retained)
     try pass(.restored(Self.checkpoints(of: id, in: topology, directory, logger: logger).updated(with: retained)))
+  }
+
+  /// Ends a server that cannot save its final model, before it signs that. On a full disk it first waits for room, like a
+  /// paused process: a restart would lose all steps since the disk filled.
+  private func ensureSaved(finalCheckpoint checkpoint: Checkpoint) throws {
+    let deadline = ContinuousClock.now + Ending.maxOutage
+    if !checkpoints.hasFinalModel, checkpoints.isDiskFull {
+      logger.error("the disk has no room for the final model; free some space within ten minutes")
+    }
+    while !checkpoints.hasFinalModel, checkpoints.isDiskFull, !mailbox.isInterrupted, .now < deadline {
+      try watchdog.check(at: record.step, workingSince: nil, writeFailure: checkpoints.writeFailure)
+      usleep(500_000)
+      checkpoints.saveAndWait([checkpoint])
+    }
+    guard !checkpoints.hasFinalModel else { return }
+    let reason =
+      "cannot write \(directory.checkpoint(of: id, step: checkpoint.step)): \(checkpoints.writeFailure ?? "")"
+    if mailbox.isInterrupted { return lifecycle.finish(.interrupted, reason) }
+    lifecycle.fail(reason, status: ExitStatus.temporary)
   }
 
   /// If the update fails, the node ends: it must not sign or promise what it could forget.

@@ -92,6 +92,8 @@ extension Node {
       if lifecycle.isStopped { handle(Notice.left(step: step)) }
     case .saved(let checkpoint):
       if lifecycle.isActive, id.role == .server { try pass(.saved(checkpoint)) }
+    case .listed(let steps):
+      if lifecycle.isActive, id.role == .server { try pass(.listed(steps)) }
     case .programEnded(let warnings):
       record.note(warnings: warnings)
       gradients?.noteEndOfProgram()

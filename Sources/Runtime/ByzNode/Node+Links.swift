@@ -101,10 +101,13 @@ extension RestartRecord {
     guard topology.areVectorsSigned else { return nil }
     let keys = LinkKeys(secretKey: secretKey, publicKeys: topology.publicKeys)
     let statements = persistedStatements(in: topology.quorums, steps: topology.protocolConfiguration.modelSteps)
+    let signer = KeySigner(keys, run: topology.digest)
+    // Peers would reject a proof of an earlier release.
+    let proofs = directory.proofs(of: node, in: topology).map(\.evidence).filter { signer.isGenuine($0.statements[0]) }
     var signing = Signing(
-      by: KeySigner(keys, run: topology.digest), in: previous?.generations.entered ?? 0, reserved: reserved,
+      by: signer, in: previous?.generations.entered ?? 0, reserved: reserved,
       incarnation: incarnation, persistedStatements: statements + directory.finalSignatures(of: node, in: topology),
-      proofs: directory.proofs(of: node, in: topology).map(\.evidence))
+      proofs: proofs)
     let terms = directory.terms(of: node, in: topology)
     signing.exportedHash = { topology.exportedHash(of: $0).bound(to: terms) }
     return signing

@@ -132,6 +132,9 @@ package final class Node {
       let advice = "to use them, move them back and pass --resume"
       logger.notice("starts without its earlier checkpoints, which are now in \(previous); \(advice)")
     }
+    if id.role == .server, directory.commonStep(of: id, in: topology) == nil {
+      directory.markCommonStep(0, of: id, in: topology)
+    }
     // After a stop of all nodes, none needs to remember a generation in which nothing was signed.
     if resumption != .ofOne { try? FileManager.default.removeItem(atPath: directory.generations(of: id)) }
     let restartRecord =
@@ -147,9 +150,7 @@ package final class Node {
     machine = try topology.machine(
       of: id, resuming: found, after: restartRecord.previous, in: configuration,
       faultPlan: topology.faultPlan, signing: signing, initialParameters: InitialModel(of: topology).parameters)
-    checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, logger: logger) {
-      mailbox.post(.saved($0))
-    }
+    checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, logger: logger) { mailbox.post($0) }
     watchdog = Watchdog(
       of: id, in: topology, directory: directory, links: links, health: health, log: log,
       wasRestarted: restartRecord.previous != nil)

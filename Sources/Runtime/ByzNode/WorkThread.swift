@@ -107,6 +107,8 @@ enum NodeEvent: Sendable {
   case program(ProgramEvent)
   /// The checkpoint is on the disk.
   case saved(Checkpoint)
+  /// The steps of the checkpoints on the disk, after an attempt to save one.
+  case listed(Set<Int>)
   case evaluated(step: Int, Evaluation)
   case evaluatedInitialModel(Evaluation)
   /// A worker has measured the model of `step` on its own data.

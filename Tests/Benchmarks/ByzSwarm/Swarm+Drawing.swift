@@ -117,7 +117,7 @@ extension Draw {
   enum Stream: UInt64 {
     case slowness = 2
     case outages, equivocations, leaves, sites, reboots, stories, endings, agreement, length, servers, homes
-    case optimizer, failures, awaiting
+    case optimizer, failures, awaiting, disks
   }
 
   /// Starts the draws of `stream`.

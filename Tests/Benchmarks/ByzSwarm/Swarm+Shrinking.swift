@@ -143,6 +143,7 @@ extension Schedule {
     for index in outages.indices { reduce(true) { $0.outages.remove(at: index) } }
     reduce(!workerGradients.isEmpty) { $0.workerGradients = [:] }
     reduce(!leaves.isEmpty) { $0.leaves = [:] }
+    for server in fullDisks.keys.sorted() { reduce(true) { $0.fullDisks[server] = nil } }
     reduce(adversary != nil) { $0.adversary = nil }
     if let adversary {
       reduce(adversary.silence != nil) { $0.adversary?.silence = nil }
@@ -165,6 +166,7 @@ extension Schedule {
     schedule.restarts = restarts.filter { quorums.contains($0.node) }
     schedule.workerGradients = workerGradients.filter { quorums.contains($0.key) }
     for index in outages.indices { schedule.outages[index].joining = outages[index].joining.filter(quorums.contains) }
+    schedule.fullDisks = fullDisks.filter { quorums.contains($0.key) }
     schedule.leaves = leaves.filter { quorums.contains($0.key) }
     for index in cuts.indices { schedule.cuts[index].nodes = cuts[index].nodes.filter(quorums.contains) }
     schedule.cuts.removeAll { $0.nodes.isEmpty || $0.nodes.count == quorums.nodeIDs.count }

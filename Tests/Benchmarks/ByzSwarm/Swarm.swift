@@ -38,7 +38,8 @@ package enum Swarm {
   private static let repeatedScenarios: UInt64 = 50
 
   package enum Kind: String, CaseIterable, Encodable, Sendable {
-    /// Seven of ten scenarios are `agreed`, and one each is `paper`, `synchronous` and `hostile`.
+    /// Seven of ten scenarios are `agreed`, and one each is `paper`, `synchronous` and `hostile`. In a tenth of
+    /// them, disks fill.
     case mixed
     /// The two protocols of the paper.
     case paper, synchronous
@@ -50,6 +51,8 @@ package enum Swarm {
     case sites
     /// A scenario of any protocol in which nodes fail at certain steps, as with `--fault`.
     case failures
+    /// A scenario of any protocol in which the disks of servers fill, and stay full.
+    case disks
 
     /// The command that runs one scenario of this kind.
     func command(seed: UInt64, steps: Int?, servers: Int? = nil) -> String {
@@ -70,6 +73,7 @@ package enum Swarm {
     case .agreed: return agreeingScenario(seed: seed, steps: steps, servers: servers, precisions: precisions)
     case .sites: return sitesScenario(seed: seed, steps: steps)
     case .failures: return failuresScenario(seed: seed, steps: steps ?? draw.length(), precisions: precisions)
+    case .disks: return disksScenario(seed: seed, steps: steps ?? draw.length(), precisions: precisions)
     case .paper: return scenario(seed: seed, steps: steps)
     case .hostile:
       var topology = scenario(seed: seed, steps: steps ?? draw.length(), isAgreed: true, servers: servers)
@@ -77,7 +81,8 @@ package enum Swarm {
       return topology
     case .mixed:
       let kind: Kind = draw.happens(0.7) ? .agreed : draw.pick([.paper, .synchronous, .hostile])
-      return scenario(of: kind, seed: seed, steps: steps ?? draw.length())
+      let topology = scenario(of: kind, seed: seed, steps: steps ?? draw.length())
+      return draw.happens(0.1) ? fillingDisks(in: topology) : topology
     }
   }
 

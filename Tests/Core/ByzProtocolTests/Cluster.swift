@@ -175,7 +175,8 @@ extension Cluster {
     case .finish, .diverge:
       crash(id)
       nodes[id]?.status = Transcript.describe(action)
-    case .schedule, .report, .notify, .warn, .reject, .forward, .persistSigningLimit, .persistStatement, .convict,
+    case .schedule, .report, .notify, .warn, .reject, .forward, .keepCheckpoint, .persistSigningLimit,
+      .persistStatement, .convict,
       .leak, .garble:
       break
     }

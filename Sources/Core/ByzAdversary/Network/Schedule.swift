@@ -31,6 +31,8 @@ package struct Schedule: Hashable, Sendable {
   package var outages: [Outage]
   /// The steps at which workers leave. If any is given, all workers behave as if they had training loops of their own.
   package var leaves: [NodeID: Int]
+  /// The times from which the disks of servers are full.
+  package var fullDisks: [NodeID: Double] = [:]
   /// An adversary that controls message delays and faulty nodes.
   package var adversary: NetworkAdversary?
 

@@ -47,7 +47,10 @@ struct Arbitrary: Fault {
     case .agreement(let message): .agreement(message.falsified(using: &generator))
     case .input(let instance, let vector, let author): .input(instance, distorted(vector), of: author)
     case .resumption(let vote):
-      .resumption(ResumeVote(saved: claimed(vote.saved), ready: claimed(vote.ready), isWaiting: true))
+      .resumption(
+        ResumeVote(
+          saved: claimed(vote.saved), ready: claimed(vote.ready), isWaiting: !vote.isListing, isListing: vote.isListing)
+      )
     case .generation(let vote):
       .generation(
         GenerationVote(

@@ -67,7 +67,7 @@ struct Scheduled: Fault {
     case .timer(.fault): return fault.intercept(event)
     case .gradient(let step, _, _, _, _), .overheard(.vector(_, let step, _), _):
       return steps.contains(step) ? fault.intercept(event) : Interception(events: [event])
-    case .start, .restored, .saved, .cannotSign, .vouched, .received, .convicted, .reconnected, .left, .timer,
+    case .start, .restored, .saved, .listed, .cannotSign, .vouched, .received, .convicted, .reconnected, .left, .timer,
       .overheard:
       return steps.contains(now) ? fault.intercept(event) : Interception(events: [event])
     }

@@ -86,6 +86,8 @@ package enum Event: Sendable {
   case restored([Checkpoint])
   /// A server's checkpoint has reached the disk. If the disk is slow or full, not every `Action.save` gets this reply.
   indirect case saved(Checkpoint)
+  /// A server has tried to save a checkpoint, and its disk now has those of these steps.
+  case listed(Set<Int>)
   /// The node has lost its record of what it signed, so it must not sign some or all vectors of this generation.
   case cannotSign
   /// These f_ps + 1 or more servers have signed this final model in the server's generation (`Ending`).
@@ -149,8 +151,11 @@ package enum Action: Sendable {
   indirect case report(Report)
   /// Handle the end of this node's training: it has the final model, or nodes have left the run early.
   case notify(Notice)
-  /// Write the checkpoint to disk. Nothing waits for it, unless it has the final model.
+  /// Write the checkpoint to disk. Nothing waits for it, unless it has the final model. A server that would sign that
+  /// model must perform no further action until it is saved.
   indirect case save(Checkpoint)
+  /// Do not delete the checkpoint of this step until the next such action: it is the newest that a quorum has.
+  case keepCheckpoint(step: Int)
   /// Tell the operator.
   indirect case warn(OperatorWarning)
   /// Persist the state that the node needs after a restart, such as its generation.

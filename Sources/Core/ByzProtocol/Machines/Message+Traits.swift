@@ -100,7 +100,8 @@ extension Message {
     case .ping: Traits("ping", from: .servers, to: .servers, isUrgent: true)
     case .pong: Traits("pong", from: .servers, to: .servers, isUrgent: true)
 
-    case .resumption(let vote): Traits("resumption", from: .servers, to: .servers, size: vote.bytes.count)
+    case .resumption(let vote):
+      Traits(vote.isListing ? "listing" : "resumption", from: .servers, to: .servers, size: vote.bytes.count)
     case .generation:
       Traits("generation", from: .all, to: .all, size: GenerationVote.length, crossesGenerations: true)
     // Statements name their own generations. News is sent only once, so several such messages must be able to wait.

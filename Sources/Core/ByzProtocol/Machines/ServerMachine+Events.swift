@@ -18,11 +18,14 @@ extension ServerMachine {
       if let rejection = configuration.rejection(of: message, from: sender, to: id) {
         return [.reject(from: sender, rejection)]
       }
+      if case .resumption(let vote) = message, vote.isListing { return disks.note(vote.saved, at: sender) }
       inputs.hear(sender, at: now)
       inputs.departures.hear(message, from: sender)
       return receive(message, from: sender)
     case (_, .saved(let checkpoint)):
       return claim(checkpoint)
+    case (_, .listed(let steps)):
+      return share(listing: steps)
     case (.resuming, .vouched(let model, let signers)), (.collecting, .vouched(let model, let signers)),
       (.gathering, .vouched(let model, let signers)):
       return adopt(model, of: configuration.training.steps, from: signers)

@@ -54,6 +54,7 @@ package struct ServerMachine: TrainingMachine {
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
   var recentCheckpoints: [Checkpoint] = []
   var resumption: Resumption
+  var disks: DiskListings
   /// The last step in which this server has reported a stall.
   var stalledStep: Int?
 
@@ -78,6 +79,7 @@ package struct ServerMachine: TrainingMachine {
     inputs = InputSource(of: id, besides: others, configuration, state)
     service = ModelService(configuration)
     catchUp = CatchUp(configuration)
+    disks = DiskListings(of: id, quorum: configuration.quorums.servers.quorum)
     recursion = MomentumRecursion(configuration.training, at: .server)
     // Servers that agree on inputs need equal rule memories. Restarted servers have lost theirs, so all start empty.
     // But where they await all workers, each of these can cause generations, and must not so erase its past. Memories

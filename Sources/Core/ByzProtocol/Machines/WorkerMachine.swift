@@ -176,7 +176,7 @@ package struct WorkerMachine: TrainingMachine {
       return peer.role == .server ? exclude(peer) : []
     // Gradients and timers that are no longer needed, and events for servers or faulty nodes.
     case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard), (_, .restored),
-      (_, .cannotSign), (_, .saved), (_, .vouched):
+      (_, .cannotSign), (_, .saved), (_, .listed), (_, .vouched):
       return []
     }
   }

@@ -25,7 +25,7 @@ extension [(sender: NodeID, vector: Vector)] {
   ///
   /// That holds if f + 1 servers have sent the same vector. `Documentation/guides/resuming.md` shows that no weaker
   /// condition is safe.
-  func confirmMedian(tolerating f: Int) -> Bool {
+  package func confirmMedian(tolerating f: Int) -> Bool {
     guard count > f else { return false }
     let models = map(\.vector)
     let median = coordinatewiseMedian(of: models)

@@ -29,7 +29,7 @@ extension Checkpoint {
   package static let kept = 4
 
   /// How many checkpoints a node keeps at most.
-  package static let maxCount = 4 * kept
+  package static let maxCount = 4 * kept + 1
 
   /// The steps whose checkpoints are kept: the newest ones, and the newest that all nodes save, so that stopped servers
   /// have one in common.
@@ -39,9 +39,23 @@ extension Checkpoint {
   ///   - every: the interval, in steps, at which all nodes save one; 0 for never.
   ///   - current: the step that the node has just saved. Later checkpoints are of an earlier generation. They are kept
   ///     separately, so that they evict no new ones, and the run can still return to them.
-  package static func kept(of steps: some Collection<Int>, savedEvery every: Int, at current: Int = .max) -> Set<Int> {
+  ///   - common: the newest step that a quorum of servers is known to have saved, which may be 0; nil for a worker. That
+  ///     checkpoint stays, or else the next one.
+  package static func kept(
+    of steps: some Collection<Int>, savedEvery every: Int, at current: Int = .max, common: Int? = nil
+  ) -> Set<Int> {
     let groups = [steps.filter { $0 <= current }.sorted(), steps.filter { $0 > current }.sorted()]
-    return Set(groups.flatMap { $0.suffix(kept) + $0.filter { every > 0 && $0 % every == 0 }.suffix(kept) })
+    let newest = groups.flatMap { $0.suffix(kept) + $0.filter { every > 0 && $0 % every == 0 }.suffix(kept) }
+    return Set(newest + steps.filter { $0 >= common ?? .max }.sorted().prefix(1))
+  }
+
+  /// The checkpoint to delete next on a full disk; nil if only those are left that a node never gives up: that of
+  /// `common`, the newest one, and the newest periodic one.
+  ///
+  /// - Parameter steps: in ascending order. The other parameters are those of `kept`.
+  package static func expendable(of steps: [Int], savedEvery every: Int, common: Int?) -> Int? {
+    let needed = [steps.first { $0 >= common ?? .max }, steps.last, steps.last { every > 0 && $0 % every == 0 }]
+    return steps.first { !needed.contains($0) }
   }
 }
 

@@ -372,11 +372,14 @@ package struct ResumeVote: Hashable, Sendable {
   package var ready: Set<Int>
   /// Whether the sender still waits for votes.
   package var isWaiting: Bool
+  /// Whether `saved` only lists the sender's disk, for `DiskListings`. It then counts in no vote.
+  package var isListing: Bool
 
-  package init(saved: Set<Int>, ready: Set<Int> = [], isWaiting: Bool = false) {
+  package init(saved: Set<Int>, ready: Set<Int> = [], isWaiting: Bool = false, isListing: Bool = false) {
     self.saved = saved.newest
     self.ready = ready.newest
     self.isWaiting = isWaiting
+    self.isListing = isListing
   }
 }
 
@@ -384,15 +387,15 @@ extension Set<Int> {
   fileprivate var newest: Set<Int> { count <= ResumeVote.maxSteps ? self : Set(sorted().suffix(ResumeVote.maxSteps)) }
 }
 
-/// The payload: little-endian numbers of 8 bytes. The first is 1 if the sender waits, else 0. The others are 2 t for
-/// each saved step t, and 2 t + 1 for each step t for which it is ready, in ascending order.
+/// The payload: little-endian numbers of 8 bytes. The first is 2 in a listing, 1 if the sender waits, and else 0. The
+/// others are 2 t for each saved step t, and 2 t + 1 for each step t for which it is ready, in ascending order.
 extension ResumeVote {
   /// The length of the longest payload.
   package static let maxBytes = 8 * (1 + 2 * maxSteps)
 
   package var bytes: [UInt8] {
     let steps = saved.map { 2 * UInt64($0) } + ready.map { 2 * UInt64($0) + 1 }
-    return ([isWaiting ? 1 : 0] + steps.sorted()).flatMap { number in
+    return ([isListing ? 2 : isWaiting ? 1 : 0] + steps.sorted()).flatMap { number in
       withUnsafeBytes(of: number.littleEndian) { Array($0) }
     }
   }
@@ -405,12 +408,13 @@ extension ResumeVote {
       payload[start..<start + 8].reversed().reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
     }
     let marked = numbers.dropFirst()
-    guard numbers[0] <= 1, zip(marked, marked.dropFirst()).allSatisfy(<), marked.allSatisfy({ $0 / 2 < UInt64(steps) })
+    guard numbers[0] <= 2, zip(marked, marked.dropFirst()).allSatisfy(<), marked.allSatisfy({ $0 / 2 < UInt64(steps) })
     else { return nil }
     let saved = marked.filter { $0 % 2 == 0 }
     let ready = marked.filter { $0 % 2 == 1 }
     guard saved.count <= Self.maxSteps, ready.count <= Self.maxSteps else { return nil }
     self.init(
-      saved: Set(saved.map { Int($0 / 2) }), ready: Set(ready.map { Int($0 / 2) }), isWaiting: numbers[0] == 1)
+      saved: Set(saved.map { Int($0 / 2) }), ready: Set(ready.map { Int($0 / 2) }), isWaiting: numbers[0] == 1,
+      isListing: numbers[0] == 2)
   }
 }

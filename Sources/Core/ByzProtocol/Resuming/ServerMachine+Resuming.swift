@@ -50,6 +50,12 @@ extension ServerMachine {
     return resumption.updateReady() && !others.isEmpty ? sendVote(to: others) : []
   }
 
+  /// Tells the other servers which checkpoints are on the disk. A run cannot continue from its last step.
+  mutating func share(listing steps: Set<Int>) -> [Action] {
+    let listing = ResumeVote(saved: steps.filter { $0 < configuration.training.steps }, isListing: true)
+    return disks.note(listing.saved, at: id) + (others.isEmpty ? [] : [.send(.resumption(listing), to: others)])
+  }
+
   func sendVote(to servers: [NodeID]) -> [Action] {
     [.send(.resumption(resumption.vote(isWaiting: isResuming)), to: servers)]
   }

@@ -140,7 +140,7 @@ struct Checker {
         report(.result, number, "ended without the final model")
       }
     case .send, .forward, .garble, .leak, .computeGradient, .schedule, .save, .warn, .persistGenerations, .enter,
-      .persistSigningLimit, .persistStatement, .persistResult, .reject:
+      .keepCheckpoint, .persistSigningLimit, .persistStatement, .persistResult, .reject:
       break
     }
   }

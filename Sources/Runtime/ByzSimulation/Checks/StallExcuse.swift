@@ -12,5 +12,6 @@ package enum StallExcuse: String, CaseIterable, Sendable {
   case beyondBounds = "more servers are faulty than the run tolerates"
   case endWithoutCertificates = "in a run without certificates, only some servers finished before a new generation"
   case tooFewCheckpoints = "too few servers have a checkpoint in common"
+  case fullDisks = "too few servers have room for the final model"
   case knownStall = "the known stall of the paper's protocols"
 }

@@ -47,7 +47,7 @@ package struct Violation: Hashable, Sendable, CustomStringConvertible {
     /// No generation begins unless n_ps - 2 f_ps honest servers have complained about the previous one.
     case generations
     /// No run continues for good below the newest step that all honest servers have saved, and none goes back to step 0
-    /// while 3 f_ps + 1 servers claim a later one.
+    /// while 3 f_ps + 1 servers claim a later one. Full disks never cost a quorum all the checkpoints that it shares.
     case rollback
     /// A node continues once it has a quorum for its step and its grace period is over.
     case progress

@@ -17,8 +17,13 @@ extension Simulation {
     }
     let actions = nodes[node].machine.handle(event, at: now.sinceStart)
     if case .gradient(let step, draw: 0, _, _, _) = event { checker.computed(step, by: node) }
-    if case .received(.resumption(let vote), let sender, _) = event { recovery.received(vote, from: sender, by: node) }
-    if case .saved = event { recovery.follow(disk: nodes[node].disk.checkpoints.map(\.step), of: node, at: now) }
+    if case .received(.resumption(let vote), let sender, _) = event, !vote.isListing {
+      recovery.received(vote, from: sender, by: node)
+    }
+    switch event {
+    case .saved, .listed: recovery.follow(disk: nodes[node].disk.steps, of: node, at: now)
+    default: break
+    }
     let isRejected = actions.contains(where: \.isRejection)
     if case .received(let message, _, let signed) = event, case .vector(let kind, let step)? = message.subject,
       let author, !isRejected
@@ -99,8 +104,12 @@ extension Simulation {
     case .notify(let notice):
       try handle(notice, of: node)
     case .save(let checkpoint):
-      saveInBackground([checkpoint], of: node)
-      nodes[node].unsyncedStep = checkpoint.step < configuration.training.steps ? checkpoint.step : nil
+      try saveInBackground([checkpoint], of: node)
+      // A server lists only what has reached its disk.
+      let isSynced = checkpoint.step == configuration.training.steps || listsDisk(node)
+      nodes[node].unsyncedStep = isSynced ? nil : checkpoint.step
+    case .keepCheckpoint(let step):
+      nodes[node].disk.commonStep = step
     case .warn(let warning):
       try trace(.warned(warning), at: node)
     case .persistGenerations(var state):
@@ -146,7 +155,7 @@ extension Simulation {
     switch notice {
     case .finalModel: return try advance(node, to: configuration.training.steps)
     case .uncertified: nodes[node].hasGivenUp = true
-    case .stalled: return saveInBackground(nodes[node].machine.checkpoints, of: node)
+    case .stalled: return try saveInBackground(nodes[node].machine.checkpoints, of: node)
     case .left: nodes[node].hasLeft = true
     case .stopped: break
     }

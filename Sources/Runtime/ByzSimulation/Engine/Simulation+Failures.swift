@@ -50,7 +50,7 @@ extension Simulation {
   }
 
   /// The protocol promises nothing to a node that has crashed for good, and relies on it no more than on an attacker.
-  private func lose(_ node: Int) {
+  func lose(_ node: Int) {
     isHonest[node] = false
     recovery.lose(node)
     certificates?.lose(roster.id(node))

@@ -70,22 +70,6 @@ extension Simulation {
     try trace(.stopped, at: node)
   }
 
-  /// Whether a node may ever read its checkpoints. In other runs they would only take memory.
-  static func mayResume(_ topology: Topology) -> Bool {
-    topology.hasRestarts || topology.faults.values.contains { $0.contains("complain") }
-  }
-
-  private func save(_ checkpoints: [Checkpoint], of node: Int) {
-    if mayResume { nodes[node].disk.save(checkpoints, savedEvery: configuration.settings.checkpointEvery) }
-  }
-
-  /// Saves the checkpoints of a machine that continues, and tells a server when they are on its disk.
-  func saveInBackground(_ checkpoints: [Checkpoint], of node: Int) {
-    save(checkpoints, of: node)
-    guard mayResume, roster.isServer(node) else { return }
-    for checkpoint in checkpoints { insert(.saved(checkpoint), for: node, afterMilliseconds: 0) }
-  }
-
   /// Stops all nodes, also finished ones, and resumes the run under a new id.
   func stopAll(_ plan: Int) throws {
     let outage = topology.schedule.outages[plan]
@@ -156,7 +140,7 @@ extension Simulation {
 
   private func savedCheckpoints(of node: Int) throws -> [Checkpoint] {
     let saved = nodes[node].disk.checkpoints
-    let initial = try InitialModel(of: topology).checkpoint(of: roster.id(node), besides: saved.map(\.step))
+    let initial = try InitialModel(of: topology).checkpoint(of: roster.id(node), besides: nodes[node].disk.steps)
     return (initial.map { [$0] } ?? []) + saved
   }
 

@@ -163,6 +163,8 @@ package final class Simulation {
   /// When an honest server first signed a final model.
   var firstSignedAt: VirtualTime?
   var outages = 0
+  /// Whether a server has ended because its disk had no room for the final model.
+  var hasLostServerToDisk = false
   var unfinishedNodes: Int
   var gradients: Gradients
   private var events = 0

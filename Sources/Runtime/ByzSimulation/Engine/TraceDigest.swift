@@ -79,7 +79,8 @@ extension TraceDigest {
       add(draw)
     case .event(.left): add(15)
     // The messages that cause and follow a notice cover it.
-    case .notified, .warned, .event(.restored), .event(.saved), .event(.cannotSign), .event(.vouched): break
+    case .notified, .warned, .event(.restored), .event(.saved), .event(.listed), .event(.cannotSign), .event(.vouched):
+      break
     case .entered(let generation, _): add(16 << 32 | generation)
     case .event(.timer(let timer)): add(timer)
     case .event(.reconnected(let peer)):

@@ -31,6 +31,7 @@ extension TraceEvent.What: CustomStringConvertible {
     case .event(.timer(.generation)): "retry timeout for generations"
     case .event(.restored(let checkpoints)): "loads its checkpoints \(checkpoints.map(\.step))"
     case .event(.saved(let checkpoint)): "has saved its checkpoint of step \(checkpoint.step)"
+    case .event(.listed(let steps)): "has checkpoints of the steps \(steps.sorted()) on its disk"
     case .event(.cannotSign): "may not sign in this generation"
     case .entered(let generation, _): "enters generation \(generation)"
     case .warned(let warning): "\(warning)"

@@ -13,7 +13,7 @@ import ByzProtocol
 /// | offset | bytes | field                                                      |
 /// | -----: | ----: | ---------------------------------------------------------- |
 /// |      0 |     4 | magic: the characters `BYZS`                               |
-/// |      4 |     2 | version, 16                                                |
+/// |      4 |     2 | version, 17                                                |
 /// |      6 |     1 | kind                                                       |
 /// |      7 |     1 | role of the sender: 0 server, 1 worker                     |
 /// |      8 |     4 | index of the sender in its role                            |
@@ -27,7 +27,7 @@ import ByzProtocol
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each, and of
 /// each hash.
 package enum WireFormat {
-  package static let version: UInt16 = 16
+  package static let version: UInt16 = 17
   /// The length of a header, in bytes.
   package static let headerLength = 64
   /// The length of a topology digest, in bytes.
