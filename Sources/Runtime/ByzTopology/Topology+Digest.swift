@@ -35,14 +35,19 @@ package func sha256(ofFileAt path: String) throws(Failure) -> [UInt8] {
 }
 
 extension Topology {
-  /// Raise it whenever the same file gets another digest or other terms, as with a new shared field or default.
+  /// The field `format` of the topologies that this release stores. `EarlierReleases` says when to raise it.
   package static let formatVersion = 4
+
+  static let formats = EarlierReleases.firstFormat...formatVersion
+
+  /// The value of the field `format` with which this topology is stored.
+  package var format: Int { hasFirstFormat ? EarlierReleases.firstFormat : Self.formatVersion }
 
   /// The SHA-256 of everything that all nodes of a run must agree on. Nodes with different digests cannot train
   /// together.
   ///
-  /// It covers the version of this format, the run's id, the seed, the workload, the protocol, the shared fields, the
-  /// rule, the ids of the nodes of each role with its bound and quorum, and the public keys if links are protected.
+  /// It covers the run's id, the seed, the workload, the protocol, the shared fields, the rule, the
+  /// ids of the nodes of each role with its bound and quorum, and the public keys if links are protected.
   ///
   /// It does not cover what may differ between nodes: the run's name, paths, the contents of data files, addresses,
   /// faults, timeouts and the interval of evaluations.
@@ -60,11 +65,9 @@ extension Topology {
   /// The text that `digest` hashes: a line for each value. Numbers have the fewest digits that restore the same bits,
   /// on every platform.
   ///
-  /// Certificates contain this text, and later versions look for its lines in their own. So a new format may add lines,
-  /// but must keep all others except the first.
+  /// Signatures cover its hash, so the text of a stored run must never change. See `EarlierReleases`.
   package var digestInput: String {
-    var lines =
-      ["byzsgd topology \(Self.formatVersion)", "run id '\(runID ?? "")'", "seed \(seed)"] + model.digestInput
+    var lines = ["byzsgd topology 4", "run id '\(runID ?? "")'", "seed \(seed)"] + model.digestInput
     lines.append("protocol \(protocolKind)")
     if initialModel != nil { lines.append("initial model") }
     lines += TrainingParameters.fields.digestLines(of: training) + ["aggregation \(portableRule)"]
@@ -73,13 +76,18 @@ extension Topology {
     if agreesOnInputs { lines.append("delta ms \(settings.deltaMilliseconds)") }
     lines += ProtocolSettings.checkpointFields.digestLines(of: settings).map { "checkpoint \($0)" }
     lines += publicKeys.sorted { $0.key < $1.key }.map { "key \($0.key) \($0.value)" }
-    return lines.map { "\($0.asOneLine)\n" }.joined()
+    return spelled(lines).map { "\($0)\n" }.joined()
+  }
+
+  /// `lines` as the digest and the terms have them.
+  func spelled(_ lines: [String]) -> [String] {
+    EarlierReleases.withoutImplied(hasFirstFormat ? lines : lines.map(\.asOneLine))
   }
 }
 
 extension String {
   /// With escapes for line breaks. A proposer could otherwise add lines, such as keys, by the name of a tensor.
-  var asOneLine: String {
+  fileprivate var asOneLine: String {
     let escapes: [Unicode.Scalar: String] = ["\n": #"\n"#, "\r": #"\r"#, "\\": #"\\"#]
     return unicodeScalars.map { escapes[$0] ?? String($0) }.joined()
   }

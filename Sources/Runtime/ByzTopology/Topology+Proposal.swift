@@ -14,6 +14,7 @@ extension Topology {
       $0.nodes = nodes.mapValues(\.asProposed)
       $0.initialModel = initialModel.map { _ in "/initial-model" }
       $0.security = .curve
+      $0.hasFirstFormat = false
       $0.faults = [:]
       $0.schedule = Schedule()
       $0.launch.python = [:]

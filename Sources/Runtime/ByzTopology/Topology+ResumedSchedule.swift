@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzSchema
 import Foundation
 
 /// What becomes of the learning rate and of the defaults when a run with this topology is resumed.
@@ -14,10 +15,21 @@ extension Topology {
     return fitted.map { "\($0.rawValue)=null" } + ["training.cooldown_steps=\(cooldown)"]
   }
 
-  /// The assignment that keeps the usual kind of momentum in a topology that mentions none, whatever its length is.
-  package var continuedMomentum: [String] {
-    guard let momentum = training.momentum, momentum.form == .dampened, momentum.location == .worker else { return [] }
-    return ["training.momentum=\(momentum.coefficient)"]
+  /// The assignments for the fields that a user's topology omits if it continues this run, or is compared with it. They
+  /// keep their values, whatever the defaults are by now, unless they follow from the run's length, its members or its
+  /// program.
+  package var keptFields: [String] {
+    var lines = ["seed: \(seed)", "run_id: \(runID?.yamlScalar ?? "null")", "protocol: \(protocolKind)"]
+    lines += Role.allCases.map { "\($0.rawValue)s.byzantine: \(quorums.group(of: $0).byzantine)" }
+    lines += trainingLines.map { "training.\($0)" }
+    lines += ProtocolSettings.fields.yaml(of: settings).map { "quorum.\($0)" }
+    lines += ProtocolSettings.checkpointFields.yaml(of: settings).map { "checkpoint.\($0)" }
+    // An app gets a robust rule once a worker may be Byzantine.
+    if !(isFlowerApp && rule.isWeighted) { lines.append("training.aggregation: \(aggregation.yaml)") }
+    let free = continuedFields.filter { $0.hasSuffix("=null") }.map { String($0.dropLast("null".count)) }
+    let ofProgram = model.loop.mayEndEarly ? ["training.steps="] : []
+    return lines.map { $0.replacing(": ", with: "=", maxReplacements: 1) }
+      .filter { !(free + ofProgram).contains(where: $0.hasPrefix) }
   }
 
   /// Says what the learning rate does if the run continues with `next`; nil if its schedule stays the same.

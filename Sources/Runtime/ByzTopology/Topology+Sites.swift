@@ -95,26 +95,28 @@ extension Topology {
   package var termLines: [String] { settingTerms + memberTerms }
 
   /// The commands of scripts, and a line for each node. Certificates lack these terms, since they have names of sites
-  /// and arguments. Their checks take them from the topology instead, so every format must spell them alike.
+  /// and arguments. Their checks take them from the topology instead.
   package var memberTerms: [String] {
     let members = quorums.nodeIDs.map { id in
       let node = nodes[id] ?? NodePlacement()
       return "\(id) site \((node.resolvedSite ?? "").debugDescription) key \(node.publicKey?.description ?? "none") "
         + "work \(node.workShare ?? 1) arguments \(programOptions(of: id).arguments)"
     }
-    return (scriptLines + members).map(\.asOneLine)
+    return spelled(scriptLines + members)
   }
 
-  /// The other terms, which certificates contain. As in `digestInput`, a new format may only add to them.
+  /// The other terms, which certificates contain. As with `digestInput`, those of a stored run must never change.
   package var settingTerms: [String] {
     // The digest covers seed, protocol, rule and bounds. They are repeated so that a reader can find a difference.
     let bounds = "byzantine \(quorums.servers.byzantine) servers, \(quorums.workers.byzantine) workers"
     let header = [
       "byzsgd terms 2", "run \(runName)", "digest \(digestText)", "seed \(seed)", "protocol \(protocolKind)",
     ]
-    let quorum = (quorumLines + ProtocolSettings.fields.yaml(of: settings)).map { "quorum.\($0)" }
+    let quorum = ((hasFirstFormat ? [] : quorumLines) + ProtocolSettings.fields.yaml(of: settings)).map {
+      "quorum.\($0)"
+    }
     let settings = ["aggregation \(portableRule)", bounds] + trainingLines.map { "training.\($0)" } + quorum
     let code = code().map { "\($0.field) \($0.name.debugDescription)" }
-    return (header + settings + code).map(\.asOneLine)
+    return spelled(header + settings + code)
   }
 }

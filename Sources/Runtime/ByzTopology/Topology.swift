@@ -55,6 +55,8 @@ package struct Topology: Sendable, Equatable {
   package var launch = LaunchSettings()
   /// The fields that the file omits, and that the model's program has not supplied yet.
   package var leftToProgram: Set<ProgramDefault> = []
+  /// Whether the digest and the terms are spelled in `EarlierReleases.firstFormat`.
+  package var hasFirstFormat = false
   private var namedRule: NamedRule
   private var comparableModel: ComparableWorkload
 

@@ -24,6 +24,8 @@ package struct EvidenceFile: Codable, Sendable {
   package let step: Int
   package let generation: Int
   package let vectors: [Vector]
+  /// Only later releases write it.
+  private var format: Int?
 
   init(_ evidence: Evidence, in topology: Topology) {
     node = "\(evidence.author)"
@@ -49,6 +51,9 @@ package struct EvidenceFile: Codable, Sendable {
     guard let file = try? JSON.value(EvidenceFile.self, in: data) else {
       throw Failure(
         description: "\(path) is not a proof; nodes write proofs as evidence-NODE.json, and models end in .safetensors")
+    }
+    if let format = file.format {
+      throw Failure(description: "\(path): \(EarlierReleases.problem(withLater: "\(format)"))")
     }
     return file
   }
@@ -77,7 +82,10 @@ package struct EvidenceFile: Codable, Sendable {
     guard statements.count == 2, let evidence = Evidence(statements[0], statements[1]) else {
       throw fail("it does not name two different vectors")
     }
-    let isGenuine = evidence.statements.allSatisfy { $0.isGenuine(under: topology.publicKeys, run: topology.digest) }
+    // Both need the same form, since an honest node's vector has another hash in each.
+    let isGenuine = [SignedStatement.isGenuine, SignedStatement.isGenuineInFirstFormat].contains { isGenuine in
+      evidence.statements.allSatisfy { isGenuine($0)(topology.publicKeys, topology.digest) }
+    }
     guard isGenuine else { throw fail("\(node) has not signed both vectors") }
     return evidence
   }

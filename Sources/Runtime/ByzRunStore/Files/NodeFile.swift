@@ -54,6 +54,8 @@ package struct NodeFile: Sendable {
   package static let checkpoint = NodeFile(name: "checkpoint-*.safetensors", isLarge: true, audience: .partners) {
     4 * $0.modelBytes + 1 << 16
   }
+  /// Empty, so that it can be renamed on a full disk. It names the newest checkpoint that a quorum of servers has.
+  static let commonStep = NodeFile(name: "common-*", audience: .partners) { _ in 0 }
   /// One of a server's `BestModels`.
   package static let best = NodeFile(name: "best-*.safetensors", isLarge: true, audience: .partners) {
     $0.modelBytes + 1 << 16
@@ -77,6 +79,8 @@ package struct NodeFile: Sendable {
   package static let privateSummary = NodeFile(name: "private-summary.json", audience: .owner) { _ in 1 << 20 }
   /// The terms that a site's node runs. A certificate needs them.
   package static let terms = NodeFile(name: "terms.txt", audience: .partners) { _ in 16 << 20 }
+  /// The complete topology of a node that was started without a launcher.
+  static let topology = NodeFile(name: "topology.yaml", audience: .owner) { _ in Topology.maxBytes }
   /// A `NodeExit`, written by the process that watches the node.
   package static let exitStatus = NodeFile(name: "exit-status", audience: .owner) { _ in NodeExit.maxBytes }
   package static let evidence = NodeFile(name: "evidence-*.json", audience: .partners) { _ in EvidenceFile.maxBytes }
@@ -100,7 +104,8 @@ package struct NodeFile: Sendable {
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
     metrics, recent, log, events, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
-    terms, evidence, signatures, privateSummary, summary, lock, injection, links, heartbeat, exitStatus,
+    commonStep, topology, terms, evidence, signatures, privateSummary, summary, lock, injection, links, heartbeat,
+    exitStatus,
   ]
 }
 
@@ -142,8 +147,10 @@ extension NodeFile {
       called(name, in: topology).map { (name: name, file: $0.file, step: $0.step ?? 0) }
     }
     func steps(of file: NodeFile) -> [Int] { known.filter { $0.file.name == file.name }.map(\.step).sorted() }
+    let every = topology.settings.checkpointEvery
     let kept = [
-      checkpoint.name: Checkpoint.kept(of: steps(of: checkpoint), savedEvery: topology.settings.checkpointEvery),
+      checkpoint.name: Checkpoint.kept(
+        of: steps(of: checkpoint), savedEvery: every, common: steps(of: commonStep).last),
       best.name: Set(steps(of: best).suffix(topology.settings.keptBestModels)),
     ]
     return all.flatMap { file in

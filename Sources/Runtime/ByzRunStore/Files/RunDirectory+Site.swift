@@ -14,7 +14,13 @@ extension RunDirectory {
     read(siteFile, atMost: 1024).map { String(decoding: $0, as: UTF8.self).trimmingCharacters(in: .newlines) }
   }
 
-  package static let howToResumeSite = "to continue: \(executableName) accept accepted.proposal --launch"
+  /// Whether this is a site's run that came from a proposal, which then also continues it.
+  package var hasProposal: Bool { site != nil && access("\(path)/../../accepted.proposal", F_OK) == 0 }
+
+  package var howToResumeSite: String {
+    "to continue: \(executableName) "
+      + (hasProposal ? "accept accepted.proposal --launch" : "resume \(Self.shown(path).shellQuoted)")
+  }
 
   /// Records that only the nodes of `site` run here, and closes the directory to other users.
   package func mark(asOfSite site: String) throws {

@@ -240,7 +240,11 @@ extension RunDirectory {
     guard let text = String(validating: data, as: UTF8.self) else {
       throw RunDirectoryFailure(description: "cannot read \(topology): not UTF-8 text")
     }
-    return try Topology(yaml: text, file: topology, overriding: assignments, faults: faults)
+    let stored = try Topology(
+      yaml: text, file: topology, overriding: assignments, faults: faults, assuming: EarlierReleases.unmarked)
+    guard !text.hasPrefix("format:") else { return stored }
+    let first = stored.with { $0.hasFirstFormat = true }
+    return first.termLines != stored.termLines && Self.haveRun(first, in: [self]) ? first : stored
   }
 }
 

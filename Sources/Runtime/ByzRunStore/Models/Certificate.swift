@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzText
@@ -9,22 +10,26 @@ import Foundation
 /// The model's hash is no part of it, so that a reader must compute that from the file.
 /// Documentation/reference/model-files.md defines the format.
 package struct Certificate: Equatable {
-  /// The text that the digest of the run's topology hashes. Another version of this program may derive another text
-  /// from the same topology.
-  let settings: String
+  /// The digest of the run's topology.
+  let run: [UInt8]
+  /// The text that `run` hashes; nil if the file lacks it.
+  let settings: String?
   let generation: Int
   /// By server.
   package let signatures: [NodeID: [UInt8]]
   /// Nil if one person has run all nodes.
   var terms: SignedTerms?
 
-  /// The digest of the run's topology.
-  var run: [UInt8] { sha256(of: settings) }
+  /// Whether the run had the terms of `topology`, or none.
+  func hasTerms(of topology: Topology) -> Bool {
+    guard let terms else { return true }
+    let expected = SignedTerms(settings: topology.settingTerms, membersOf: topology, files: terms.files)
+    return settings == nil ? terms.hash == expected.hash : terms == expected
+  }
 
   /// The servers whose signature is valid for the model with `hash`, under the keys of `topology`.
   func signers(ofModel hash: Statement.Hash, in topology: Topology) -> [NodeID] {
-    let run = run
-    return topology.quorums.serverIDs.filter { server in
+    topology.quorums.serverIDs.filter { server in
       let statement = Statement(by: server, of: .finalModel, in: generation, hash.bound(to: terms))
       return SignedStatement(statement, signature: signatures[server] ?? [])
         .isGenuine(under: topology.publicKeys, run: run)
@@ -36,7 +41,8 @@ extension Certificate {
   /// Nil unless `text` is a certificate. Its signatures are not checked.
   init?(_ text: String) {
     guard let members = (try? StrictJSON(text.utf8))?.members,
-      let settings = members["settings"]?.text, let generation = members["generation"]?.number,
+      case let settings = members["settings"]?.text?.text, let generation = members["generation"]?.number,
+      let run = settings.map({ sha256(of: $0) }) ?? members[ExactText(EarlierReleases.digestMember)]?.bytes,
       members["precision"]?.text == "float32",
       let entries = members["signatures"]?.members
     else { return nil }
@@ -45,19 +51,19 @@ extension Certificate {
       guard let server = NodeID(name.text), "\(server)" == name.text, let signature = entry.bytes else { return nil }
       signatures[server] = signature
     }
-    self.init(settings: settings.text, generation: generation, signatures: signatures)
-    if let hash = members["terms"]?.bytes, let first = members["term_settings"]?.lines,
+    self.init(run: run, settings: settings, generation: generation, signatures: signatures)
+    if let hash = members["terms"]?.bytes, let first = settings == nil ? [] : members["term_settings"]?.lines,
       let files = members["files"]?.lines
     {
       terms = SignedTerms(hash: hash, settings: first, files: files)
     }
-    guard members.count == (terms == nil ? 4 : 7) else { return nil }
+    guard members.count == (terms == nil ? 4 : settings == nil ? 6 : 7) else { return nil }
   }
 
   var text: String {
     let entries = signatures.map { (ExactText("\($0.key)"), StrictJSON.text(ExactText($0.value.hexadecimal))) }
     var members: [ExactText: StrictJSON] = [
-      "settings": .text(ExactText(settings)), "generation": .number(generation),
+      "settings": .text(ExactText(settings ?? "")), "generation": .number(generation),
       "precision": .text("float32"),
       "signatures": .object(Dictionary(uniqueKeysWithValues: entries)),
     ]
@@ -67,6 +73,14 @@ extension Certificate {
       members["files"] = .text(ExactText(terms.files.joined(separator: "\n")))
     }
     return StrictJSON.object(members).written
+  }
+}
+
+extension ExportedFile {
+  /// Whether the file's certificate names the run of `topology`. Its signatures are not checked.
+  package func namesRun(of topology: Topology) -> Bool {
+    metadata.certificate.flatMap(Certificate.init).map { $0.run == topology.digest && $0.hasTerms(of: topology) }
+      ?? false
   }
 }
 
@@ -111,11 +125,25 @@ extension RunDirectory {
     return candidates.max { $0.signatures.count < $1.signatures.count }
   }
 
-  /// Whether the run gives a certificate, and the signatures here are none of any model.
-  package func lacksCertificate(in topology: Topology) -> Bool {
+  func isCertified(_ parameters: Vector, in topology: Topology) -> Bool {
+    let certificate = certificate(ofModel: topology.exportedHash(of: parameters), in: topology)
+    return certificate?.signatures.count ?? 0 >= topology.quorums.certificateSize
+  }
+
+  /// The files of signatures that have lines which are none.
+  package func damagedSignatures(in topology: Topology) -> [String] {
+    presentNodes.sorted().map { path(of: .signatures, $0) }.filter { file in
+      guard let data = read(file, atMost: NodeFile.signatures.limit(in: topology)) else { return false }
+      let lines = String(decoding: data, as: UTF8.self).split(separator: "\n")
+      return lines.isEmpty || lines.contains { [UInt8](hexadecimal: $0)?.count != SignedStatement.length }
+    }
+  }
+
+  /// Whether the signatures here are a certificate of any model.
+  package func hasCertificate(in topology: Topology) -> Bool {
     guard topology.givesCertificate else { return false }
     let signed = presentNodes.flatMap { finalSignatures(of: $0, in: topology) }
-    return !Dictionary(grouping: signed, by: \.statement.hash).values.contains { matching in
+    return Dictionary(grouping: signed, by: \.statement.hash).values.contains { matching in
       Self.certificates(from: matching, nil, in: topology).contains {
         $0.signatures.count >= topology.quorums.certificateSize
       }
@@ -130,7 +158,7 @@ extension RunDirectory {
     return generations.map { generation in
       let signatures = matching.filter { $0.statement.generation == generation }
       return Certificate(
-        settings: topology.digestInput, generation: generation,
+        run: topology.digest, settings: topology.digestInput, generation: generation,
         signatures: signatures.reduce(into: [:]) { $0[$1.statement.author] = $1.signature }, terms: terms)
     }
   }

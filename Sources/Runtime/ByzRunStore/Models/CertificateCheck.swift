@@ -16,9 +16,7 @@ package struct CertificateCheck: Encodable {
 
   package private(set) var outcome = Outcome.notCertified
   private(set) var reason = ""
-  private var topologyDigest: String
-  /// The settings of the topology that the run's version of this program did not sign, such as newer fields.
-  private(set) var unsignedSettings: [String] = []
+  private let topologyDigest: String
   private var modelHash: String?
   private var generation: Int?
   private(set) var signedBy: [String] = []
@@ -32,23 +30,16 @@ package struct CertificateCheck: Encodable {
 
   /// Checks the file at `path` against `topology`, and against the files of `program` unless that is nil.
   package init(ofFileAt path: String, in topology: Topology, program: SealedProgram? = nil) {
-    self.init(ofFileAt: path, in: topology, spelled: topology.digestInput, program: program)
-  }
-
-  /// - Parameter settings: the text whose hash is the digest of `topology` in this version of the program.
-  init(ofFileAt path: String, in topology: Topology, spelled settings: String, program: SealedProgram?) {
     signaturesNeeded = topology.quorums.certificateSize
-    topologyDigest = sha256(of: settings).hexadecimal
+    topologyDigest = topology.digestText
     do {
-      try check(ExportedFile(path: path), in: topology, spelled: settings, program)
+      try check(ExportedFile(path: path), in: topology, program)
     } catch {
       reason = "\(error)".sanitized(atMost: 1_000)
     }
   }
 
-  private mutating func check(
-    _ file: ExportedFile, in topology: Topology, spelled settings: String, _ program: SealedProgram?
-  ) throws {
+  private mutating func check(_ file: ExportedFile, in topology: Topology, _ program: SealedProgram?) throws {
     let hash = try file.commonHash()
     guard let text = file.metadata.certificate else {
       throw Failure(
@@ -56,21 +47,19 @@ package struct CertificateCheck: Encodable {
           + "the agreed protocol that tolerate a Byzantine server")
     }
     modelHash = hash.bytes.hexadecimal
+    if let format = (try? StrictJSON(text.utf8))?.members?["format"]?.number {
+      throw Failure(description: "the file's certificate: \(EarlierReleases.problem(withLater: "\(format)"))")
+    }
     guard let certificate = Certificate(text) else { throw Failure(description: "the file's certificate is damaged") }
-    let signed = SettingLines(certificate.settings, terms: certificate.terms?.settings ?? [])
-    let own = SettingLines(settings, terms: certificate.terms == nil ? [] : topology.settingTerms)
-    let hasOtherFormat = signed.format != own.format
     let run = certificate.run.hexadecimal
-    guard hasOtherFormat ? signed.missing(in: own).isEmpty : run == topologyDigest else {
+    guard run == topologyDigest else {
       throw Failure(
         description: "the certificate is of a run whose topology has the digest \(run), and this one has "
           + "\(topologyDigest). The file is of another run or was changed, or this is not the topology exactly as the "
           + "nodes ran it. A run directory has that as topology.yaml, and as topology-\(run.prefix(8)).yaml after a "
           + "resume")
     }
-    // The members of the run know it by this digest.
-    topologyDigest = run
-    try check(certificate.terms, in: topology, hasOtherFormat: hasOtherFormat, program)
+    try checkTerms(of: certificate, in: topology, program)
     generation = certificate.generation
     let signers = certificate.signers(ofModel: hash, in: topology)
     signedBy = signers.map(\.description)
@@ -81,22 +70,19 @@ package struct CertificateCheck: Encodable {
     guard !signers.isEmpty else {
       throw Failure(description: "no server has signed this model: the file or its certificate was changed")
     }
-    unsignedSettings = own.missing(in: signed).map { $0.text.shown(atMost: 200) }
     reason =
       "\(signers.count) of \(topology.quorums.servers.count) servers have signed, and \(signaturesNeeded) are needed"
     if signers.count >= signaturesNeeded { outcome = addedTensors.isEmpty ? .certified : .partlyCertified }
   }
 
-  private mutating func check(
-    _ signed: SignedTerms?, in topology: Topology, hasOtherFormat: Bool, _ program: SealedProgram?
-  ) throws {
-    guard let signed else {
+  private mutating func checkTerms(of certificate: Certificate, in topology: Topology, _ program: SealedProgram?) throws
+  {
+    guard let signed = certificate.terms else {
       if program == nil { return }
       throw Failure(
         description: "the certificate covers no program, since its run did not come from a proposal")
     }
-    let settings = hasOtherFormat ? signed.settings : topology.settingTerms
-    guard signed == SignedTerms(settings: settings, membersOf: topology, files: signed.files) else {
+    guard certificate.hasTerms(of: topology) else {
       throw Failure(
         description: "the certificate has other terms than this topology: a site's name, an argument or the name of "
           + "the program, or a setting differs, or the certificate was changed")
@@ -149,11 +135,6 @@ package struct CertificateCheck: Encodable {
       "That relies on the keys in the topology, so confirm its digest with the members of the run.",
       "It does not prove that the model is good, that it has no backdoor, or which data it has learned from.",
     ]
-    if !unsignedSettings.isEmpty {
-      lines.append(
-        "Not covered: the settings of this topology that the run's older version did not sign: "
-          + "\(unsignedSettings.map { "'\($0)'" }.joined(separator: ", ")).")
-    }
     if !addedTensors.isEmpty {
       lines.append(
         "Not covered: the tensors that a site has added, which may have any numbers: \(DataNames.shown(addedTensors)).")
@@ -164,24 +145,5 @@ package struct CertificateCheck: Encodable {
           + "\(DataNames.shown(lackingTensors)).")
     }
     return lines
-  }
-}
-
-/// The lines of a run's digest and terms, as one version of this program writes them.
-private struct SettingLines {
-  /// The line that names the format.
-  let format: ExactText?
-  /// Without those that change with the format.
-  private let settings: [ExactText]
-
-  init(_ digestInput: String, terms: [String]) {
-    let lines = ExactText(digestInput).lines + terms.map { ExactText($0) }
-    format = lines.first
-    settings = lines.filter { $0.after("byzsgd ") == nil && $0.after("digest ") == nil }
-  }
-
-  func missing(in other: SettingLines) -> [ExactText] {
-    let others = Set(other.settings)
-    return settings.filter { !others.contains($0) }
   }
 }

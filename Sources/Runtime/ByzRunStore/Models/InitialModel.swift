@@ -56,12 +56,14 @@ package struct InitialModel {
   }
 
   /// The initial model as a server's checkpoint of step 0, which needs no file; nil if `steps` contains 0, or the
-  /// server would have deleted it by now.
+  /// server would have deleted it by now. A run that is so far must not begin anew, even if its files are gone.
   ///
   /// - Parameter steps: the steps of the saved checkpoints.
   package func checkpoint(of node: NodeID, besides steps: some Collection<Int>) throws -> Checkpoint? {
-    let kept = Checkpoint.kept(of: Set(steps).union([0]), savedEvery: topology.settings.checkpointEvery)
-    guard node.role == .server, kept.contains(0), !steps.contains(0) else { return nil }
+    let every = topology.settings.checkpointEvery
+    let kept = Checkpoint.kept(of: Set(steps).union([0]), savedEvery: every)
+    let isEarly = every == 0 || steps.allSatisfy { $0 < Checkpoint.kept * every }
+    guard node.role == .server, kept.contains(0), isEarly, !steps.contains(0) else { return nil }
     return Checkpoint(step: 0, model: try parameters())
   }
 }

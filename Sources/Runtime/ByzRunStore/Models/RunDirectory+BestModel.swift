@@ -17,7 +17,7 @@ extension RunDirectory {
   ///
   /// Byzantine servers can withhold their models, but not those of steps that 2 f + 1 honest servers have.
   ///
-  /// - Throws: as `medianModel`, and if too few servers have measured the metric.
+  /// - Throws: as `lastModel`, and if too few servers have measured the metric.
   package func bestModel(in topology: Topology) throws -> BestModel {
     let ranked = ranking(in: topology).steps
     let needed = topology.modelsNeeded
@@ -41,7 +41,7 @@ extension RunDirectory {
       return BestModel(model: model, ranked: candidate, warnings: warnings + problems)
     }
     let metric = topology.training.bestBy.name
-    let last = try medianModel(in: topology)
+    let last = try lastModel(in: topology)
     guard !ranked.isEmpty else {
       throw RunDirectoryFailure(
         description:

@@ -29,27 +29,42 @@ extension RunDirectory {
         parts, metadata: metadata(of: node, step: checkpoint.step, in: topology),
         to: self.checkpoint(of: node, step: checkpoint.step))
     }
-    let steps = steps(of: .checkpoint, node, in: topology)
-    removeFiles(
-      of: .checkpoint, node, in: topology,
-      keeping: Checkpoint.kept(of: steps, savedEvery: topology.settings.checkpointEvery, at: checkpoint.step))
+    let kept = Checkpoint.kept(
+      of: checkpointSteps(of: node, in: topology), savedEvery: topology.settings.checkpointEvery, at: checkpoint.step,
+      common: commonStep(of: node, in: topology))
+    removeFiles(of: .checkpoint, node, in: topology, keeping: kept)
   }
 
-  /// Calls `write`, and while the disk is full, deletes the oldest checkpoint of `node` and tries again.
-  ///
-  /// It always keeps the newest checkpoint, and the newest one of a step at which all nodes save one. So the node can
-  /// continue in any case.
+  /// In ascending order.
+  package func checkpointSteps(of node: NodeID, in topology: Topology) -> [Int] {
+    steps(of: .checkpoint, node, in: topology)
+  }
+
+  /// The newest step that a quorum has saved, as far as `server` has learned; nil before its first start.
+  package func commonStep(of server: NodeID, in topology: Topology) -> Int? {
+    steps(of: .commonStep, server, in: topology).last
+  }
+
+  /// Sets `commonStep`. If that fails, the server keeps an older checkpoint.
+  package func markCommonStep(_ step: Int, of server: NodeID, in topology: Topology) {
+    let mark = path(of: .commonStep, server, step: step)
+    if let previous = commonStep(of: server, in: topology) {
+      rename(path(of: .commonStep, server, step: previous), mark)
+    } else {
+      _ = try? OwnedDescriptor.appending(to: mark)
+    }
+  }
+
+  /// Calls `write`, and while the disk is full, deletes a `Checkpoint.expendable` of `node` and tries again.
   func makingRoom(for node: NodeID, in topology: Topology, _ write: () throws -> Void) throws {
     while true {
       do {
         return try write()
       } catch let failure as WriteFailure where failure.isDiskFull {
-        let every = topology.settings.checkpointEvery
-        let steps = steps(of: .checkpoint, node, in: topology)
-        let needed = [steps.last, steps.last { every > 0 && $0 % every == 0 }]
-        guard let oldest = steps.first(where: { !needed.contains($0) }),
-          unlink(checkpoint(of: node, step: oldest)) == 0
-        else { throw failure }
+        let expendable = Checkpoint.expendable(
+          of: checkpointSteps(of: node, in: topology), savedEvery: topology.settings.checkpointEvery,
+          common: commonStep(of: node, in: topology))
+        guard let expendable, unlink(checkpoint(of: node, step: expendable)) == 0 else { throw failure }
       }
     }
   }
@@ -69,8 +84,11 @@ extension RunDirectory {
     let steps = steps(of: .checkpoint, node, in: topology)
     var found: [Checkpoint] = []
     var problems: [String] = []
+    let common = commonStep(of: node, in: topology) ?? 0
+    if common > 0, !steps.contains(common) { problems.append("\(checkpoint(of: node, step: common)) is missing") }
     do {
-      if let initial = try InitialModel(of: topology).checkpoint(of: node, besides: steps) { found.append(initial) }
+      let saved = steps + (common > 0 ? [common] : [])
+      if let initial = try InitialModel(of: topology).checkpoint(of: node, besides: saved) { found.append(initial) }
     } catch  where topology.initialModel != nil {
       problems.append("\(error)")
     }
@@ -89,7 +107,7 @@ extension RunDirectory {
 
   /// Deletes all checkpoints of `node`, which must not run.
   package func removeCheckpoints(of node: NodeID, in topology: Topology) {
-    removeFiles(of: .checkpoint, node, in: topology, keeping: [])
+    for file in [NodeFile.checkpoint, .commonStep] { removeFiles(of: file, node, in: topology, keeping: []) }
   }
 
   /// Moves the checkpoints and best models of `node` into a new directory, so that a new run does not use them.
@@ -97,6 +115,9 @@ extension RunDirectory {
   /// - Returns: the directory; nil if there are no checkpoints.
   package func archiveCheckpoints(of node: NodeID) -> String? {
     let directory = nodeDirectory(of: node)
+    for name in names(of: node) where NodeFile.kind(of: name)?.name == NodeFile.commonStep.name {
+      unlink("\(directory)/\(name)")
+    }
     // Checkpoints of any step, since the new run may be shorter.
     let checkpoints = names(of: node).filter(Self.isModelFile)
     guard !checkpoints.isEmpty,

@@ -44,7 +44,7 @@ extension RunDirectory {
       return hasResult ? .complete : .uncertified
     }
     guard topology.givesCertificate else { return .complete }
-    if lacksCertificate(in: topology) { return .uncertified }
+    if !hasCertificate(in: topology) { return .uncertified }
     return site == nil || isOwnModelCertified(in: topology) ? .complete : .uncertified
   }
 
@@ -52,14 +52,13 @@ extension RunDirectory {
   private func isOwnModelCertified(in topology: Topology) -> Bool {
     let nodes = ownNodes(in: topology)
     guard nodes.contains(where: { hasFinalModel(of: $0, in: topology) }),
-      let model = try? lastModel(of: nodes, in: topology), model.step == topology.training.steps,
-      let certificate = certificate(ofModel: topology.exportedHash(of: model.parameters), in: topology)
+      let model = try? lastModel(of: nodes, in: topology), model.step == topology.training.steps
     else { return false }
-    return certificate.signatures.count >= topology.quorums.certificateSize
+    return isCertified(model.parameters, in: topology)
   }
 
-  private func hasFinalModel(of node: NodeID, in topology: Topology) -> Bool {
-    (try? open(path(of: node.role == .server ? .checkpoint : .finalModel, node, step: topology.training.steps))) != nil
+  func hasFinalModel(of node: NodeID, in topology: Topology) -> Bool {
+    (try? open(path(of: .result(of: node), node, step: topology.training.steps))) != nil
   }
 }
 

@@ -10,8 +10,10 @@ import Foundation
 package struct MedianModel {
   package let parameters: Vector
   package let step: Int
-  /// The servers whose models were used.
+  /// The nodes whose models were used: servers, or one node that has the certified model.
   package let servers: [NodeID]
+  /// What is wrong with files of this step and later ones.
+  package var problems: [String] = []
 }
 
 extension Topology {
@@ -57,7 +59,7 @@ extension RunDirectory {
 
   private func rejection(of server: NodeID) -> String { "\(nodeDirectory(of: server))/rejected.txt" }
 
-  /// The run's model: the median of the models of `newestModelStep(in:)`.
+  /// The median of the models of `newestModelStep(in:)`. The run may have a later one; see `lastModel(in:)`.
   ///
   /// - Throws: if no step has enough models to outvote the Byzantine servers.
   package func medianModel(in topology: Topology) throws -> MedianModel {
@@ -74,10 +76,13 @@ extension RunDirectory {
         "\(path): no step has models of \(topology.modelsNeeded) servers, the fewest that can outvote "
           + "\(topology.quorums.servers.byzantine) Byzantine"
       }
-    var problems = [lack]
+    var problems: [String] = []
     for step in files.keys.sorted(by: >) {
-      if let model = medianModel(of: step, files, in: topology, problems: &problems) { return model }
+      guard var model = medianModel(of: step, files, in: topology, problems: &problems) else { continue }
+      model.problems = problems
+      return model
     }
+    problems.insert(lack, at: 0)
     for server in topology.quorums.serverIDs {
       guard let reason = read(rejection(of: server), atMost: 1 << 16) else { continue }
       problems.append(
@@ -122,9 +127,15 @@ extension RunDirectory {
 
   /// The median model of `step`; nil if too few of its files are usable.
   ///
-  /// - Parameter problems: gets what is wrong with files.
-  func medianModel(of step: Int, _ files: ModelFiles, in topology: Topology, problems: inout [String]) -> MedianModel? {
-    guard let files = files[step], files.count >= topology.modelsNeeded else { return nil }
+  /// - Parameters:
+  ///   - problems: gets what is wrong with files.
+  ///   - acceptsConfirmed: whether fewer than 2 f + 1 files are enough if they confirm their median.
+  func medianModel(
+    of step: Int, _ files: ModelFiles, in topology: Topology, problems: inout [String], acceptsConfirmed: Bool = false
+  ) -> MedianModel? {
+    let byzantine = topology.quorums.servers.byzantine
+    let needed = acceptsConfirmed ? byzantine + 1 : topology.modelsNeeded
+    guard let files = files[step], files.count >= needed else { return nil }
     var models: [(server: NodeID, stored: StoredModel)] = []
     for (server, file) in files {
       do {
@@ -133,8 +144,9 @@ extension RunDirectory {
         problems.append("\(error)")
       }
     }
-    while models.count >= topology.modelsNeeded {
+    while models.count >= needed {
       var reading = 0
+      var isConfirmed = true
       do {
         let parameters = try Vector(uninitialized: topology.model.dimension) { result in
           for piece in Self.pieces(of: result.count, length: Self.maxElements / models.count) {
@@ -142,10 +154,14 @@ extension RunDirectory {
               reading = index
               return try models[index].stored.part(piece)
             }
+            if models.count < topology.modelsNeeded, isConfirmed {
+              let sent = zip(models, parts).map { (sender: $0.server, vector: $1) }
+              isConfirmed = sent.confirmMedian(tolerating: byzantine)
+            }
             coordinatewiseMedian(of: parts).withUnsafeBufferPointer { _ = result[piece].update(fromContentsOf: $0) }
           }
         }
-        return MedianModel(parameters: parameters, step: step, servers: models.map(\.server))
+        return isConfirmed ? MedianModel(parameters: parameters, step: step, servers: models.map(\.server)) : nil
       } catch {
         // The file has changed since it was checked.
         problems.append("\(error)")

@@ -18,11 +18,12 @@ extension RunDirectory {
   /// The final model of the first worker among `nodes` that has one, or else the newest other model of these nodes.
   /// It reads no file of other nodes.
   ///
-  /// - Throws: if none of them has a model.
-  package func lastModel(of nodes: [NodeID], in topology: Topology) throws -> OwnModel {
+  /// - Parameter wanted: the step of the model; nil for the newest.
+  /// - Throws: if none of them has a model, or only an earlier one than a certificate or a damaged file shows.
+  package func lastModel(of nodes: [NodeID], step wanted: Int? = nil, in topology: Topology) throws -> OwnModel {
     let last = topology.training.steps
     var problems: [String] = []
-    for worker in nodes where worker.role == .worker {
+    for worker in nodes where worker.role == .worker && wanted ?? last == last {
       do {
         return OwnModel(parameters: try finalModel(of: worker, in: topology), step: last, node: worker)
       } catch {
@@ -30,18 +31,24 @@ extension RunDirectory {
       }
     }
     // A worker still has the final model of a run that was then made longer.
-    func kind(of node: NodeID) -> NodeFile { node.role == .server ? .checkpoint : .finalModel }
     let others = nodes.flatMap { node in
-      steps(of: kind(of: node), node, in: topology).map { (node: node, step: $0) }
+      steps(of: .result(of: node), node, in: topology).filter { $0 == wanted ?? $0 }.map { (node: node, step: $0) }
     }
     for (node, step) in others.sorted(by: { $0.step > $1.step }) where node.role == .server || step < last {
-      do {
-        let parameters = try parameters(in: kind(of: node), of: node, step: step, in: topology)
-        if step < last { problems.append("this is not the final model, but that of step \(step) of \(last)") }
-        return OwnModel(parameters: parameters, step: step, node: node, warnings: problems)
-      } catch {
+      let parameters: Vector
+      do { parameters = try self.parameters(in: .result(of: node), of: node, step: step, in: topology) } catch {
         problems.append("\(error)")
+        continue
       }
+      let shown = wanted ?? (hasCertificate(in: topology) ? last : others.map(\.step).max() ?? step)
+      if step < shown { throw Self.refusal(toFallFrom: shown, to: step, because: problems) }
+      if step < last { problems.append("this is not the final model, but that of step \(step) of \(last)") }
+      return OwnModel(parameters: parameters, step: step, node: node, warnings: problems)
+    }
+    if let wanted {
+      throw RunDirectoryFailure(
+        description: (problems + ["no usable model of step \(wanted) is at \(Self.list(nodes))"]).joined(
+          separator: "\n"))
     }
     problems.append(
       "\(path) has no model of \(Self.list(nodes)). A worker gets one at the end of the run, and keeps it on its host. "

@@ -33,7 +33,9 @@ extension RunDirectory {
   package func terms(of node: NodeID, in topology: Topology) -> SignedTerms? {
     guard let data = read(path(of: .terms, node), atMost: NodeFile.terms.limit(in: topology)) else { return nil }
     let lines = String(decoding: data, as: UTF8.self).split(separator: "\n").map(String.init)
-    let files = Array(lines.dropFirst(topology.termLines.count))
-    return SignedTerms(settings: topology.settingTerms, membersOf: topology, files: files)
+    let members = topology.memberTerms
+    let settings = lines.prefix { $0 != members.first }
+    let files = lines.dropFirst(settings.count + members.count)
+    return SignedTerms(settings: Array(settings), membersOf: topology, files: Array(files))
   }
 }

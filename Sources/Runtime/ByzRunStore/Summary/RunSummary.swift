@@ -186,7 +186,7 @@ extension RunDirectory {
   /// The run's summary; nil if there is none.
   ///
   /// - Throws: if it cannot be read.
-  func findSummary() throws(ReadFailure) -> RunSummary? {
+  package func findSummary() throws(ReadFailure) -> RunSummary? {
     let data: Data
     do {
       data = try open(summary).read(atMost: Self.maxBytes)

@@ -10,9 +10,9 @@ struct Assignment: Sendable {
 extension Assignment {
   private static let maxPathDepth = 8
 
-  /// Parses an argument of `--set`, `FIELD=VALUE`. The value is YAML.
-  init(option assignment: String) throws(TopologyError) {
-    let origin = Origin.option("--set", assignment)
+  /// Parses an argument of `--set`, `FIELD=VALUE`. The value is YAML. Errors name `source` as its origin.
+  init(option assignment: String, from source: String = "--set") throws(TopologyError) {
+    let origin = Origin.option(source, assignment)
     let parts = assignment.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
     guard parts.count == 2, let path = Assignment.path(spelled: parts[0]) else {
       throw origin.error("expected FIELD=VALUE, as in --set training.steps=200")

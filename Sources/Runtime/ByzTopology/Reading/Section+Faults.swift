@@ -93,9 +93,10 @@ struct FaultValues {
   }
 
   /// Reports the first fault that would not begin in a run of `steps` steps.
-  func check(steps: Int) {
-    for (_, fault, field) in given {
-      if let violation = FaultCatalogue.violation(of: fault, inRunOf: steps) { return field.report(violation) }
+  func check(steps: Int, includingFile: Bool) {
+    for entry in entriesOfNodes.sorted(by: { $0.key < $1.key }).flatMap(\.value) {
+      guard let fault = entry.fault, includingFile || entry.source != .file else { continue }
+      if let violation = FaultCatalogue.violation(of: fault, inRunOf: steps) { return entry.field.report(violation) }
     }
   }
 

@@ -22,7 +22,7 @@ struct ScheduleValues {
   init(_ field: Field) {
     let parts = [
       "late", "loss", "slow_ms", "slow_links", "worker_gradient_ms", "cuts", "restarts", "outages", "leaves",
-      "adversary",
+      "full_disks_ms", "adversary",
     ]
     let section = Section<String>(field, known: ["delay_ms"] + Schedule.fields.map(\.key) + parts)
     schedule.delay = section["delay_ms"].delay(defaultValue: schedule.delay)
@@ -52,6 +52,10 @@ struct ScheduleValues {
     }
     schedule.leaves = byNode(section["leaves"], "steps", onlyWorkers: "can leave") {
       $0.integer(in: 0...NumberBounds.maxValue, defaultValue: 0)
+    }
+    schedule.fullDisks = byNode(section["full_disks_ms"], "milliseconds") { $0.milliseconds(defaultValue: 0) }
+    if schedule.fullDisks.keys.contains(where: { $0.role == .worker }) {
+      section["full_disks_ms"].report("only the disks of servers can be full")
     }
     schedule.adversary = section["adversary"].adversary()
   }

@@ -5,7 +5,7 @@ import ByzSchema
 import ByzText
 
 enum TopologyKey: String, CaseIterable {
-  case name
+  case format, name
   case runID = "run_id"
   case `protocol`, seed, model, data
   case initialModel = "initial_model"
@@ -44,11 +44,17 @@ extension Topology {
       do { faultOptions.append(try Tree.Entry(fault: fault)) } catch { problems.add(error) }
     }
     try problems.throwIfAny()
-    for assignment in defaults {
-      let assumed = try Assignment(option: assignment)
-      if !tree.holds(assumed.path[...]), !assigned.contains(assumed.path) { try assumed.apply(to: &tree) }
+    func assume(_ assignments: [String]) throws(TopologyError) {
+      for assignment in assignments {
+        let assumed = try Assignment(option: assignment, from: "the run's field")
+        if !tree.holds(assumed.path[...]), !assigned.contains(assumed.path) { try assumed.apply(to: &tree) }
+      }
     }
-    try self.init(tree, file: path, faultOptions: faultOptions)
+    try assume(defaults)
+    if tree.storedFormat != nil { try assume(EarlierReleases.addedFields.map { "\($0.path)=\($0.value)" }) }
+    try tree.upgradeStoredFaults()
+    let hasStoredLength = tree.storedFormat != nil && !assigned.contains(["training", "steps"])
+    try self.init(tree, file: path, faultOptions: faultOptions, hasStoredLength: hasStoredLength)
   }
 
   static func tree(in text: String, of path: String) throws(TopologyError) -> Tree {
@@ -66,11 +72,16 @@ extension Topology {
   }
 
   /// Reads a topology from its tree. `path` resolves relative paths.
-  init(_ tree: Tree, file path: String, faultOptions: [Tree.Entry] = []) throws(TopologyError) {
+  ///
+  /// - Parameter hasStoredLength: whether a run has had these steps. Its faults may then lie beyond its end.
+  init(_ tree: Tree, file path: String, faultOptions: [Tree.Entry] = [], hasStoredLength: Bool = false)
+    throws(TopologyError)
+  {
     let problems = Problems { Topology.fieldPaths }
     let file = TopologyFile(path: path)
     let root = Section<TopologyKey>(Field(path: "", origin: .line(1, of: path), value: tree, problems: problems))
     let directory = file.directory
+    let format = root[.format].integer(in: Self.formats, defaultValue: Self.formatVersion)
     let name = root[.name].runName(defaultValue: file.defaultName)
     let runID = root[.runID].value.map { _ in root[.runID].runName(defaultValue: "") }
     let seed = root[.seed].integer(in: 0...Int.max, defaultValue: 1)
@@ -125,6 +136,7 @@ extension Topology {
     self.initialModel = initialModel
     self.launch = launch
     self.runID = runID
+    hasFirstFormat = format == EarlierReleases.firstFormat
     if isApp, quorums.workers.byzantine == 0, training.section["aggregation"].value == nil {
       rule = FederatedAveraging()
     }
@@ -133,7 +145,7 @@ extension Topology {
     if hasShortForm { leftToProgram.remove(.momentumCoefficient) }
     fitDefaultsToLength()
     self = computing(with: self.model(of: nil))
-    if knowsSteps { faults.check(steps: self.training.steps) }
+    if knowsSteps { faults.check(steps: self.training.steps, includingFile: !hasStoredLength) }
     if let problem = privacyProblem { training.section["privacy"].report(problem) }
     if let problem = filterProblem { root[.protocol].report(problem) }
     if let problem = balanceProblem { training.section[balanceKey].report(problem) }

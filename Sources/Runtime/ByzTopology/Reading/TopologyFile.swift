@@ -16,12 +16,22 @@ package struct TopologyFile {
   /// The file or pipe at `path`, which is not opened yet.
   package init(path: String) { self.path = path }
 
-  /// Reads the topology. `Topology(yaml:file:)` explains the parameters.
+  /// Reads the topology. `Topology(yaml:file:)` explains the other parameters.
+  ///
+  /// - Parameter isOfRun: recognizes the topology of a stored run. If the file gives that with the defaults of any
+  ///   release, these apply.
   package func read(
-    overriding assignments: [String] = [], faults: [String] = [], assuming defaults: [String] = []
+    overriding assignments: [String] = [], faults: [String] = [], assuming defaults: [String] = [],
+    preferring isOfRun: ((Topology) -> Bool)? = nil
   ) throws(TopologyError) -> Topology {
-    try Topology(
-      yaml: text(), file: path, overriding: assignments, faults: faults, assuming: defaults)
+    let text = try text()
+    func read(assuming assumed: [String]) throws(TopologyError) -> Topology {
+      try Topology(yaml: text, file: path, overriding: assignments, faults: faults, assuming: assumed)
+    }
+    for assumed in isOfRun == nil ? [] : [defaults] + EarlierReleases.assumptions {
+      if let topology = try? read(assuming: assumed), isOfRun?(topology) == true { return topology }
+    }
+    return try read(assuming: defaults)
   }
 
   /// The directory to which paths in the file are relative.

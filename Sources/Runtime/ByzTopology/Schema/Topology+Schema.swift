@@ -26,6 +26,9 @@ extension Topology {
 
   private static var mapping: JSONValue {
     .mapping([
+      "format": .integer(in: formats).described(
+        "Marks a topology that ByzSGD has written, so that [later releases](../guides/upgrading.md) give it the same "
+          + "meaning. Leave it out of your own."),
       "name": .anyText.described(
         "The name of the run, with which the name of its directory begins. Default: the file's name."),
       "run_id": .anyText.described(
@@ -253,6 +256,9 @@ extension Schedule {
           + "later. Unless the stop is `orderly`, some lose their latest state. The nodes in `joining` return as new "
           + "members."
       ),
+      "full_disks_ms": JSONValue.mapping(from: "^server-[0-9]+$", to: time).described(
+        "The times from which the disks of servers [are full](../guides/resuming.md#full-and-damaged-disks), as in "
+          + "`{server-0: 200}`. They stay full, and other programs take half of the space that a server frees."),
       "leaves": JSONValue.mapping(from: "^worker-[0-9]+$", to: .integer(in: 0...NumberBounds.maxValue)).described(
         "The steps at which workers leave, like scripts that end early, as in `{worker-2: 100}`."),
       "adversary": JSONValue.mapping([

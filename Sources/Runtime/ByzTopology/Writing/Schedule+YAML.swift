@@ -11,7 +11,7 @@ extension Schedule {
     lines += Self.list("slow_links", slowLinks.map(\.yaml))
     lines += Self.list("cuts", cuts.map(\.yaml)) + Self.list("restarts", restarts.map(\.yaml))
     lines += Self.list("outages", outages.map(\.yaml))
-    lines += Self.mapping("leaves", leaves)
+    lines += Self.mapping("leaves", leaves) + Self.mapping("full_disks_ms", fullDisks)
     if let adversary { lines.append("adversary: \(adversary.yaml)") }
     return lines
   }

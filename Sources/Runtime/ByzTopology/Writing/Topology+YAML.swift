@@ -10,7 +10,8 @@ extension Topology {
   package var yaml: String {
     let quorum = quorumLines + stated(ProtocolSettings.fields, of: settings)
     let faults = faults.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value.yaml)" }
-    var lines = ["name: \(name.yamlScalar)", "run_id: \(runID?.yamlScalar ?? "null")", "seed: \(seed)"] + model.yaml
+    var lines = ["format: \(format)", "name: \(name.yamlScalar)", "run_id: \(runID?.yamlScalar ?? "null")"]
+    lines += ["seed: \(seed)"] + model.yaml
     if let initialModel { lines.append("initial_model: \(initialModel.yamlScalar)") }
     lines += section("training", trainingLines + ["aggregation: \(aggregation.yaml)"])
     lines.append("protocol: \(protocolKind)")
@@ -88,7 +89,7 @@ extension FaultSpecification {
 }
 
 extension AggregationSpecification {
-  fileprivate var yaml: String {
+  var yaml: String {
     if preAggregations.isEmpty { return rule.description.yamlScalar }
     let steps = preAggregations.map(\.description.yamlScalar).joined(separator: ", ")
     return "{rule: \(rule.description.yamlScalar), before: [\(steps)]}"

@@ -62,7 +62,7 @@ struct CollectCommand: Command {
     try require(kubernetes || namespace == nil, "--namespace is only for --kubernetes")
     try require(!kubernetes || !terminal.json, "--json prints a summary, and --kubernetes makes none; omit --json")
     try require(!kubernetes || !trusted, "--trusted is only for run directories")
-    let topology = try options.readDescribed()
+    let topology = try readTopology()
     let directory = try destination.directory(for: topology)
     if kubernetes { return try copyFromCluster(topology, to: directory) }
     let display = terminal.display(for: topology)
@@ -71,6 +71,16 @@ struct CollectCommand: Command {
       try RunCollection(topology, from: sources, into: directory, display: display)
     }
     return try terminal.report(collection.run(), directory)
+  }
+
+  /// The user's topology, in which omitted fields have the values with which the nodes ran.
+  private func readTopology() throws -> Topology {
+    let paths = directories.map { isDirectory($0) ? $0 : String($0.drop { $0 != "=" }.dropFirst()) }
+    let runs = paths.map { RunDirectory(path: $0) }
+    // A partner must not choose any value, such as a bound. It can only vote on which release's defaults apply.
+    let own = trusted ? runs.filter { directories.contains($0.path) } : []
+    let kept = try checkingUsage { try own.map { try $0.keptFieldsOfNodes() }.first { !$0.isEmpty } }
+    return try options.readDescribed(assuming: kept ?? []) { RunDirectory.haveRun($0, in: runs) }
   }
 
   private func archive(_ run: String, to file: String) throws -> Int32 {

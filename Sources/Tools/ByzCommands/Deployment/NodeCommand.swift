@@ -132,8 +132,7 @@ struct NodeCommand: Command {
       options.topology, code.sandbox, keys: keys,
       run: runDirectory.map { RunDirectory(path: RunDirectory.absolute($0)) })
     admission.hasLauncher = launcher.launchedBy != nil
-    let (read, consent) = try code.read(
-      options.topology, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults)
+    let (read, consent) = try readTopology(with: admission.presumedKeys)
     let node = try findNode(in: read)
     let secretKey = try readKey(of: node, in: read, admission)
     let admitted = try admit(node, to: read, by: consent, admission)
@@ -157,6 +156,33 @@ struct NodeCommand: Command {
       terms: admitted.terms, signingRecord: signingRecord, reusedIDAdvice: reusedID)
   }
 
+  /// If the node continues a run, the fields that the file omits have the values with which it began.
+  private func readTopology(with keys: KeyDirectory) throws -> (topology: Topology, consent: CodeConsent) {
+    func read(assuming defaults: [String], preferring isOfRun: ((Topology) -> Bool)? = nil) throws -> (
+      Topology, CodeConsent
+    ) {
+      try code.read(
+        options.topology, overriding: options.overrides.fields.assignments + arguments.assignments,
+        faults: options.overrides.faults, assuming: defaults, preferring: isOfRun)
+    }
+    guard resume, launcher.launchedBy == nil, let node = NodeID(id),
+      let directory = runDirectory.map({ RunDirectory(path: $0) }), access(directory.metrics(of: node), F_OK) == 0
+    else { return try read(assuming: []) }
+    if let own = try checkingUsage({ try directory.ownTopology(of: node) }) {
+      // The terms of a site decide alone. A new proposal may have dropped an optional field.
+      return try keys.isOfSite
+        ? read(assuming: []) { $0.termLines == own.termLines }
+        : read(assuming: own.keptFields + ["format=\(own.format)"])
+    }
+    let signed = (signingRecords.map { KeyDirectory(path: $0) } ?? keys).signingRecords(of: id)
+    return try read(assuming: EarlierReleases.assumptionsOfUnmarkedNodes) { topology in
+      let hasRecord = [signed, directory.generations(of: node)].contains {
+        access("\($0)/\(topology.digestText)", F_OK) == 0
+      }
+      return hasRecord && directory.hasTerms(of: topology, at: node)
+    }
+  }
+
   /// - Precondition: this process has locked the node's directory.
   private func execute(_ plan: Plan) throws -> Int32 {
     let node = plan.node
@@ -164,6 +190,11 @@ struct NodeCommand: Command {
     let directory = plan.directory
     if directory.readAccount(of: node, in: topology).injectedEnd?.losesCheckpoints == true {
       directory.removeCheckpoints(of: node, in: topology)
+    }
+    if launcher.launchedBy == nil {
+      let kept = try directory.keepResult(of: node, before: topology, isResumed: resume)
+      if let kept, !quiet { note("the result so far is kept in \(RunDirectory.shown(kept))") }
+      try directory.write(topology, of: node)
     }
     directory.recordStart(of: node)
     try record(plan.terms, of: node, in: directory, plan.keys)

@@ -69,9 +69,11 @@ struct RunLaunch {
     var defaults = site == nil ? ["quorum.linger_ms=15000"] : []
     var assignments = options.assignments
     // The terms of sites follow from their files alone.
-    if let previous, site == nil {
-      defaults += previous.topology.continuedFields + previous.topology.continuedMomentum
-      if topologyPath == previous.directory.topology { assignments = previous.overrides(with: assignments) }
+    if let previous, topologyPath == previous.directory.topology {
+      defaults.append("format=\(previous.topology.format)")
+      if site == nil { assignments = previous.overrides(with: assignments) }
+    } else if let previous, site == nil {
+      defaults += previous.topology.keptFields
     }
     // Files beside the topology of a resumed run must not run: it may come from another user.
     let (read, consent) = try options.code.read(
@@ -108,6 +110,12 @@ struct RunLaunch {
   private func checkChanges(from previous: StoppedRun, to topology: Topology) throws {
     try previous.checkContinuation(with: topology)
     try previous.checkSteps(of: topology)
+    if site == nil, shell == nil { try previous.checkCheckpoints(for: topology) }
+    if previous.directory.isOfEarlierRelease {
+      note(
+        "an earlier release of \(executableName) began this run; it keeps its settings, and continues with this release's arithmetic"
+      )
+    }
     let schedule = previous.topology.scheduleChange(to: topology, after: previous.directory.readSummary()?.steps)
     if let schedule, !options.terminal.quiet { note(schedule) }
     guard let change = memberChange(from: previous, to: topology) else { return }
@@ -139,7 +147,16 @@ struct RunLaunch {
       // A power failure may have left the beginning of a site's directory.
       return try site == nil ? option.directory(for: topology) : RunDirectory(path: directoryPath)
     case .stopped(let previous):
+      // A site's nodes that have completed the same run keep their results.
+      if site == nil || topology.digest != previous.topology.digest,
+        let kept = try previous.directory.keepResult(of: previous.topology), !options.terminal.quiet
+      {
+        note("the result of step \(previous.topology.training.steps) is kept in \(RunDirectory.shown(kept))")
+      }
       try site == nil ? previous.directory.reopen() : previous.directory.reopenSite(for: topology)
+      for node in previous.startsAnew ? previous.directory.presentNodes : [] {
+        _ = previous.directory.archiveCheckpoints(of: node)
+      }
       if let change = memberChange(from: previous, to: topology) {
         try previous.directory.apply(change, to: previous.topology)
       }
@@ -151,7 +168,7 @@ struct RunLaunch {
     let hasLostNodes = summary.outcome == .failed && summary.steps > 0 && !summary.lost.isEmpty
     let canResume = hasLostNodes || [.interrupted, .stopped, .uncertified].contains(summary.outcome)
     if canResume, site != nil {
-      display.show(RunDirectory.howToResumeSite)
+      display.show(directory.howToResumeSite)
     } else if canResume {
       let arguments = resumeArguments(of: topology, in: directory)
       ResultFile.write(.resume, arguments)

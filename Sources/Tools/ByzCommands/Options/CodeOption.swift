@@ -52,14 +52,16 @@ package struct CodeOption: ParsableArguments {
   ///   - faults: the values of `--fault`.
   ///   - isInRun: whether the topology is in a run directory. Files beside it must not run then.
   ///   - defaults: assignments for fields that are not set.
+  ///   - isOfRun: as for `TopologyFile.read`.
   /// - Throws: `UsageFailure` with all problems.
   package func read(
     _ path: String, overriding assignments: [String], faults: [String], isInRun: Bool = false,
-    assuming defaults: [String] = []
+    assuming defaults: [String] = [], preferring isOfRun: ((Topology) -> Bool)? = nil
   ) throws -> (topology: Topology, consent: CodeConsent) {
     let consent = try consent(beside: path, assignments: assignments, faults: faults, isInRun: isInRun)
     let topology = try checkingUsage {
-      try TopologyFile(path: path).read(overriding: assignments, faults: faults, assuming: defaults)
+      try TopologyFile(path: path).read(
+        overriding: assignments, faults: faults, assuming: defaults, preferring: isOfRun)
     }
     try consent.checkNeed(in: [topology], from: path)
     return (topology, consent)

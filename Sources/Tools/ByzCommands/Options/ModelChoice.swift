@@ -1,4 +1,5 @@
 import ArgumentParser
+import ByzLaunch
 import ByzProtocol
 import ByzReport
 import ByzRunStore
@@ -9,6 +10,9 @@ import ByzTopology
 struct ModelChoice: ParsableArguments {
   @Flag(help: "Use the best model according to training.best_by, instead of the last.")
   var best = false
+
+  @Option(help: "Use the checkpoints of this step, if later ones are damaged or missing.")
+  var step: Int?
 
   @Option(help: ArgumentHelp("Trust a single node, such as worker-2, and use its model.", valueName: "id"))
   var node: String?
@@ -28,7 +32,7 @@ struct ModelChoice: ParsableArguments {
   var keys: String?
 
   /// Whether there is an option that means nothing for an exported file.
-  var needsRun: Bool { best || site != nil || topologyPath != nil || keys != nil }
+  var needsRun: Bool { best || step != nil || site != nil || topologyPath != nil || keys != nil }
 
   /// Reads the model of the run at `path`, and prints why it may not be the wanted one. Executes no code.
   func model(inRun path: String) throws -> ChosenModel {
@@ -36,7 +40,8 @@ struct ModelChoice: ParsableArguments {
       let directory = RunDirectory(path: RunDirectory.absolute(path))
       let site = site ?? directory.site
       try require(site != nil || topologyPath == nil && keys == nil, "--topology and --keys need --site")
-      let topology = try topologyPath.map(readTopology) ?? directory.readTopology()
+      try require(!best || step == nil, "--best chooses the step itself; leave out one of --best and --step")
+      let topology = try topologyPath.map { try readTopology(at: $0, of: directory) } ?? directory.readTopology()
       guard let nodes = try trustedNodes(ofSite: site, in: topology) else {
         return try medianModel(in: directory, of: topology)
       }
@@ -52,8 +57,10 @@ struct ModelChoice: ParsableArguments {
     try Admission(topologyPath ?? model.directory.topology, sandbox, site: model.site, keys: keys, run: model.directory)
   }
 
-  private func readTopology(at path: String) throws -> Topology {
-    let topology = try TopologyFile(path: path).read()
+  private func readTopology(at path: String, of directory: RunDirectory) throws -> Topology {
+    let topology = try TopologyFile(path: path).read(assuming: directory.keptFieldsOfNodes()) {
+      RunDirectory.haveRun($0, in: [directory])
+    }
     try require(
       topology.isDescribed, "\(path): \(topology.programField): \(TopologyReport.howToDescribe(topology, at: path))")
     return topology
@@ -69,19 +76,27 @@ struct ModelChoice: ParsableArguments {
 
   private func medianModel(in directory: RunDirectory, of topology: Topology) throws -> ChosenModel {
     let found = best ? try directory.bestModel(in: topology) : nil
-    let model = try found?.model ?? directory.medianModel(in: topology)
-    warn(found?.warnings ?? [])
+    let isRunning =
+      directory.hasLaunchRecord && !directory.isFetched
+      || directory.presentNodes.contains { directory.lock(of: $0).isHeld }
+    let asked = try step.map { try directory.model(ofStep: $0, in: topology) }
+    let model = try found?.model ?? asked ?? directory.lastModel(in: topology, isRunning: isRunning)
+    warn((found?.warnings ?? []) + model.problems)
     warn(directory.collectionWarnings(in: topology, lastModelAt: found?.ranked == nil ? model.step : nil))
     let measured = found?.ranked.map { ", where they measured \($0.valueText.sanitized)" } ?? ""
+    let isCopy = model.servers.count == 1 && topology.givesCertificate
+    let source =
+      isCopy ? "the certified model of \(model.servers[0])" : "the median of \(model.servers.count) servers' models"
     return ChosenModel(
       directory: directory, topology: topology, parameters: model.parameters, step: model.step,
-      origin: "the median of \(model.servers.count) servers' models after step \(model.step)\(measured)")
+      origin: "\(source) after step \(model.step)\(measured)")
   }
 
   private func ownModel(
     of nodes: [NodeID], at site: String?, in directory: RunDirectory, of topology: Topology
   ) throws -> ChosenModel {
-    let model = try best ? directory.bestModel(of: nodes, in: topology) : directory.lastModel(of: nodes, in: topology)
+    let model =
+      try best ? directory.bestModel(of: nodes, in: topology) : directory.lastModel(of: nodes, step: step, in: topology)
     warn(model.warnings)
     let isWorker = model.node.role == .worker
     let view = site.map { "the view of site \($0.shown()): " } ?? ""

@@ -76,6 +76,7 @@ struct ModelExport {
     let certificate = directory.certificate(ofModel: topology.exportedHash(of: model.parameters), in: topology)
     let count = certificate?.signatures.count ?? 0
     if count < topology.quorums.certificateSize {
+      for file in directory.damagedSignatures(in: topology) { note("warning: \(RunDirectory.shown(file)) is damaged") }
       note(
         "warning: this directory has \(count) of the \(topology.quorums.certificateSize) signatures that a certificate "
           + "of this model needs. \(executableName) collect merges those of other sites. If the other servers have not "

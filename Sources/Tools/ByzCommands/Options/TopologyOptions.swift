@@ -13,9 +13,14 @@ struct TopologyOverrides: ParsableArguments {
         + "'none' removes a node's faults. Repeated options add up.", valueName: "node=fault"))
   var faults: [String] = []
 
-  /// Never executes code that the topology names.
-  func read(_ path: String) throws -> Topology {
-    try checkingUsage { try TopologyFile(path: path).read(overriding: fields.assignments, faults: faults) }
+  /// Never executes code that the topology names. `TopologyFile.read` explains the parameters.
+  func read(_ path: String, assuming defaults: [String] = [], preferring isOfRun: ((Topology) -> Bool)? = nil) throws
+    -> Topology
+  {
+    try checkingUsage {
+      try TopologyFile(path: path)
+        .read(overriding: fields.assignments, faults: faults, assuming: defaults, preferring: isOfRun)
+    }
   }
 }
 
@@ -30,8 +35,10 @@ struct TopologyOptions: ParsableArguments {
   func read() throws -> Topology { try overrides.read(topology) }
 
   /// - Throws: `UsageFailure` if the topology does not describe its Python model, which its digest includes.
-  func readDescribed() throws -> Topology {
-    let topology = try read()
+  func readDescribed(assuming defaults: [String] = [], preferring isOfRun: ((Topology) -> Bool)? = nil) throws
+    -> Topology
+  {
+    let topology = try overrides.read(self.topology, assuming: defaults, preferring: isOfRun)
     try require(
       topology.isDescribed,
       "\(self.topology): \(topology.programField): \(TopologyReport.howToDescribe(topology, at: self.topology))"

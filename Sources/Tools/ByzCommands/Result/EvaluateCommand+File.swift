@@ -12,7 +12,7 @@ extension EvaluateCommand {
   func readFile() throws -> (file: ExportedFile, parameters: Vector, topology: Topology) {
     try require(
       !choice.needsRun && !compareAlone,
-      "\(model) is a file; --best, --site, --topology, --keys and --compare-alone need a run directory")
+      "\(model) is a file; --best, --step, --site, --topology, --keys and --compare-alone need a run directory")
     return try checkingUsage {
       let file = try ExportedFile(path: model)
       guard let program else {

@@ -49,13 +49,14 @@ struct VerifyCommand: Command {
     let isModel = URL(filePath: file).lastPathComponent.contains(".safetensors")
     try require(
       isModel || !json && program == nil, "--json and --program are only for a model, whose name ends in .safetensors")
-    let topology = try options.readDescribed()
     // A missing file is an error, not an invalid one.
     try require(access(file, R_OK) == 0, "cannot read \(file): \(Errno.last)")
-    return try isModel ? verifyModel(in: topology) : verifyProof(in: topology)
+    return try isModel ? verifyModel() : verifyProof()
   }
 
-  private func verifyModel(in topology: Topology) throws -> Int32 {
+  private func verifyModel() throws -> Int32 {
+    let model = try? ExportedFile(path: file)
+    let topology = try options.readDescribed { model?.namesRun(of: $0) == true }
     try require(
       topology.quorums.serverIDs.allSatisfy { topology.publicKeys[$0] != nil },
       "\(options.topology) lacks the servers' public keys. Either the run had no signatures, as in a simulation, "
@@ -71,10 +72,12 @@ struct VerifyCommand: Command {
     return check.exitStatus
   }
 
-  private func verifyProof(in topology: Topology) throws -> Int32 {
+  private func verifyProof() throws -> Int32 {
+    let proof = Result { try EvidenceFile.read(file) }
+    let topology = try options.readDescribed { (try? proof.get().run) == $0.digestText }
     let evidence: Evidence
     do {
-      evidence = try EvidenceFile.read(file).check(in: topology)
+      evidence = try proof.get().check(in: topology)
     } catch {
       try StandardOutput.write(Data("not proven: \(error)\n".utf8))
       return ExitStatus.failed

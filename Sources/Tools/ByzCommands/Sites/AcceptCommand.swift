@@ -167,8 +167,6 @@ struct AcceptCommand: Command {
       let isCompleted = membership.run(of: previous).readSummary()?.outcome == .completed
       if previous.runID != proposal.runID, !isCompleted {
         lines.append("warning: the run \(previous.runID) is not completed here, and will no longer resume")
-      } else if previous.runID == proposal.runID, isCompleted {
-        lines.append("warning: continuing replaces the result in runs/\(previous.runID), so export that first")
       }
     }
     lines += [""] + topology.ownChoices(of: own, since: proposal.topology).components(separatedBy: "\n")

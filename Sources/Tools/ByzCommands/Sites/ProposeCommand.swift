@@ -76,7 +76,7 @@ struct ProposeCommand: Command {
 
   private func describedTopology(continuing previous: Topology?) throws -> Topology {
     let assignments = fields.assignments + arguments.assignments
-    let defaults = previous.map { $0.continuedFields + $0.continuedMomentum } ?? []
+    let defaults = previous?.keptFields ?? []
     let read = try checkingUsage {
       try TopologyDraft(file: topology, overriding: assignments, assuming: defaults).topology
     }

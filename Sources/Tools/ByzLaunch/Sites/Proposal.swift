@@ -17,7 +17,7 @@ import Foundation
 /// checksum 9f86d081...      the SHA-256 of all that precedes this line
 /// ```
 ///
-/// The format has no links, permissions or compression, and a proposal has only one spelling. Its author may be
+/// The format has no links, permissions or compression, and a release has only one spelling of it. Its author may be
 /// hostile, so reading it opens no other file and executes nothing.
 package struct Proposal {
   package let bytes: [UInt8]
@@ -91,7 +91,7 @@ extension Proposal {
     do { entries = try Self.entries(in: bytes) } catch { throw Failure(description: "\(name): \(error)") }
     let text = String(decoding: entries[Entry.topology] ?? [], as: UTF8.self)
     let origin = "the topology in \(name)"
-    topology = try TopologyDraft(yaml: text, file: origin).topology.asProposed
+    topology = try TopologyDraft(yaml: text, file: origin, assuming: EarlierReleases.unmarked).topology.asProposed
     try Self.checkSpelling(of: text, as: topology, origin: origin)
     try Terms.checkUseBySites(of: topology, at: origin)
     // Only with all keys does the reader check that they differ.
@@ -101,6 +101,9 @@ extension Proposal {
 
   private static func entries(in bytes: [UInt8]) throws(Failure) -> [String: ArraySlice<UInt8>] {
     guard bytes.starts(with: heading.utf8) else {
+      if let later = String(decoding: bytes.prefix(40), as: UTF8.self).prefixMatch(of: /byzsgd proposal (\d+)\n/) {
+        throw Failure(description: EarlierReleases.problem(withLater: String(later.1)))
+      }
       throw Failure(
         description: "its first line is not '\(heading.dropLast())'; ask for a file of \(executableName) propose, "
           + "made with your version")
@@ -151,14 +154,15 @@ extension Proposal {
 
   /// Refuses all that `asProposed` removes, and whatever reading the text would ignore.
   private static func checkSpelling(of text: String, as topology: Topology, origin: String) throws(Failure) {
-    let expected = topology.yaml
-    if text.utf8.elementsEqual(expected.utf8) { return }
-    let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
-    let count = zip(lines, expected.split(separator: "\n")).prefix { $0 == $1 }.count { _ in true }
+    let expected = EarlierReleases.lastingLines(of: topology.yaml).map { Array($0.utf8) }
+    let lines = EarlierReleases.lastingLines(of: text)
+    if lines.map({ Array($0.utf8) }) == expected { return }
+    let line =
+      lines.dropFirst(zip(lines, expected).prefix { $0.utf8.elementsEqual($1) }.count { _ in true }).first ?? ""
+    let number = text.components(separatedBy: "\n").prefix { $0 != line }.count + 1
     throw Failure(
-      description: "\(origin):\(count + 1): \(executableName) propose does not write "
-        + "'\(String(lines.dropFirst(count).first ?? "").sanitized)' here. No proposal may choose a host's data, paths "
-        + "or proxy, or inject faults. Its author has edited the file, or has another version")
+      description: "\(origin):\(number): \(executableName) propose does not write '\(line.sanitized)' here. No "
+        + "proposal may choose a host's data, paths or proxy, or inject faults. Its author has edited the file")
   }
 
   /// What is wrong with a proposal whose entries and topology are valid.

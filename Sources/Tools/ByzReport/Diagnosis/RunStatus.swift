@@ -72,7 +72,7 @@ package struct RunStatus: Encodable {
     let code = run.topology.code().isEmpty ? "" : " --code PROGRAM"
     let resumption =
       if run.directory.site != nil {
-        RunDirectory.howToResumeSite
+        run.directory.howToResumeSite
       } else if hasLauncher {
         "to continue: \(executableName) resume \(RunDirectory.shown(run.directory.path).shellQuoted)\(code)"
       } else {

@@ -1,0 +1,94 @@
+import ByzCrypto
+import ByzProtocol
+import ByzSchema
+import ByzText
+import Foundation
+
+/// All that this program knows of what earlier releases have stored. It keeps their spellings and defaults, and none of
+/// their algorithms.
+///
+/// A topology that ByzSGD has written states every field, and its `format`. Its digest and terms are the same in all
+/// later releases, since these omit a new field while it has the value that its absence meant.
+///
+/// | to | do this |
+/// | --- | --- |
+/// | add a field | raise `Topology.formatVersion`, and list the field in `addedFields` |
+/// | change a default | raise `Topology.formatVersion`, and put the previous value into the first entry of `releases` |
+/// | rename a fault | extend `currentSpelling` |
+package enum EarlierReleases {
+  struct AddedField {
+    /// Such as `training.dropout`.
+    let path: String
+    /// The value that its absence meant, as `Topology.yaml` writes it.
+    let value: String
+    /// Its line in the digest's text with that value, such as `dropout 0.0`.
+    let digestLine: String
+
+    /// Its lines in the digest's text, in the terms, and in a topology.
+    var lines: [String] { [digestLine, "\(path): \(value)", "  \(path.split(separator: ".").last ?? ""): \(value)"] }
+  }
+
+  /// The fields that are newer than `unmarkedFormat`.
+  static let addedFields: [AddedField] = []
+
+  /// The format of a stored topology that states none.
+  static let unmarkedFormat = 4
+
+  /// Stands for the spelling of commit 6e696c39: its digest and terms have no escapes, and its terms no quorums.
+  static let firstFormat = 3
+
+  /// Newest first. Each entry has the defaults in which it differs from the one before it. A release has several
+  /// entries if a default applied only to some of its runs.
+  private static let releases: [(format: Int, defaults: [String])] = [
+    (unmarkedFormat, []),
+    (firstFormat, ["quorum.linger_ms=3000"]),
+    (firstFormat, ["training.momentum.coefficient=0.9"]),
+  ]
+
+  /// For each earlier release, newest first: the assignments that give a user's topology the meaning that it had there.
+  static var assumptions: [[String]] {
+    releases.indices.map { ["format=\(releases[$0].format)"] + releases[...$0].reversed().flatMap(\.defaults) }
+  }
+
+  /// Those of the last release whose nodes stored no topology.
+  package static var assumptionsOfUnmarkedNodes: [String] {
+    zip(releases, assumptions).first { $0.0.format == unmarkedFormat }?.1 ?? []
+  }
+
+  /// The assumption for a topology that is known to be a stored one.
+  package static let unmarked = ["format=\(unmarkedFormat)"]
+
+  /// The member of a certificate of commit 6e696c39 that has the digest, in place of the text that it hashes.
+  package static let digestMember = "run"
+
+  /// The error for a file whose `format` this program does not know.
+  package static func problem(withLater format: String) -> String {
+    "it has the format \(format.shown()), so a later release of \(executableName) wrote it; upgrade to read it"
+  }
+
+  /// `lines` of a digest, of terms or of a topology, without those that say no more than their absence.
+  static func withoutImplied(_ lines: [String], by fields: [AddedField] = addedFields) -> [String] {
+    let formats = (unmarkedFormat...Topology.formatVersion).map { "format: \($0)" }
+    let implied = Set(formats + fields.flatMap(\.lines))
+    return lines.filter { !implied.contains($0) }
+  }
+
+  /// The lines of the stored topology `text` that every release writes alike.
+  package static func lastingLines(of text: String) -> [String] { withoutImplied(text.components(separatedBy: "\n")) }
+
+  /// Today's nearest equivalent of one stored fault. A duration in steps becomes one second.
+  static func currentSpelling(ofFault fault: String) -> String {
+    if fault.hasPrefix("hang:") { return "pause" + fault.dropFirst(4).replacing(/end=[^,]*/, with: "ms=1000") }
+    if fault.hasPrefix("partition:") { return fault.replacing(/\bms=0\b/, with: "ms=1") }
+    guard fault.contains(/^(slow|drop|duplicate|reorder):/) else { return fault }
+    return fault.replacing("from=", with: "step=").replacing(/until=[^,]*/, with: "for_ms=1000")
+  }
+}
+
+extension SignedStatement {
+  /// As `isGenuine`, for a signature of commit 6e696c39, which hashed vectors as a whole.
+  package func isGenuineInFirstFormat(under publicKeys: [NodeID: PublicKey], run: [UInt8]) -> Bool {
+    let text = String(decoding: statement.text(run: run), as: UTF8.self).replacing(": chunked ", with: ": ")
+    return publicKeys[statement.author]?.isValidSignature(signature, for: Array(text.utf8)) ?? false
+  }
+}
