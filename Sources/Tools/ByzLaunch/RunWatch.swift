@@ -64,7 +64,7 @@ struct RunWatch {
   private var fewRemainSince: MonotonicTime?
   /// The median duration of a step, and of how many nodes. Attackers may be most of the first to report theirs.
   private var pace = (milliseconds: 0, nodeCount: 0)
-  /// Since when too few workers remain, or too few honest servers for the certificate of the final model.
+  /// Since when too few workers remain, or too few honest servers for the final model or its certificate.
   private var desertion: MonotonicTime?
   private(set) var stage = Stage.training
 
@@ -240,18 +240,21 @@ struct RunWatch {
   private mutating func isOver(at step: Int, now: MonotonicTime) -> Bool {
     // A node that serves may still get the certificate.
     let outcomes = nodes.mapValues { $0.state.isServing ? NodeOutcome(.running) : $0.state.outcome }
-    let result = isOfSite ? RunResult(ofSite: outcomes) : RunResult(outcomes, in: topology)
+    let result = isOfSite ? RunResult(ofSite: outcomes, in: topology) : RunResult(outcomes, in: topology)
     let signers = honestNodes { [.running, .completed].contains($0.outcome.state) }.count { $0.role == .server }
     let lacksSigners = !isOfSite && finalModel == .uncertified && signers < topology.quorums.certificateSize
     // After the last step, servers need no more momentums, however long they take to save their model.
     let needsWorkers = finalModel == .missing && step < topology.training.steps
     let mayBeBlocked = !isOfSite && needsWorkers && topology.quorums.workers.awaitsAll
     let isBlocked = mayBeBlocked && !directory.convictions(in: topology).blockages(in: topology).isEmpty
-    desertion = result.outcome == .stopped || lacksSigners || isBlocked ? desertion ?? now : nil
+    // A site's workers may still get the final model after its servers were lost in their last step.
+    let lostServers = topology.quorums.serverIDs.filter { outcomes[$0]?.isGone == true }
+    let lacksServers = isOfSite && !topology.tolerance(of: lostServers).mayCrash
+    desertion = result.outcome == .stopped || lacksSigners || lacksServers || isBlocked ? desertion ?? now : nil
     let servers = topology.quorums.serverIDs.filter { outcomes[$0]?.state == .running }
     let limit = topology.weakQuorums(in: servers).isEmpty ? longTimeout : timeout
     if let desertion, now.milliseconds - desertion.milliseconds > limit { return true }
-    return isOfSite ? RunResult.isFinal(ofSite: outcomes) : result.isFinal(in: topology)
+    return isOfSite ? RunResult.isFinal(ofSite: outcomes, in: topology) : result.isFinal(in: topology)
   }
 
   private mutating func message(about node: NodeID, _ nodeOutcome: NodeOutcome, _ nodeExit: NodeExit, at step: Int)

@@ -49,7 +49,7 @@ package struct Diagnosis {
   package let times: ClosedRange<Double>
   /// The nodes without any event here, such as those of other sites.
   package let unrecorded: [NodeID]
-  /// The nodes whose steps count as the run's: the servers, or the workers if no server has records here.
+  /// The nodes whose steps count as the run's: the servers, or the workers if no server that keeps up has records here.
   package let leaders: [NodeID]
   private let clock: RunClock
   private let accounts: [NodeID: NodeAccount]
@@ -64,11 +64,15 @@ package struct Diagnosis {
   /// - Parameters:
   ///   - accounts: those of the nodes whose records are here.
   ///   - isOfSite: whether they all belong to one site.
-  package init(of accounts: [NodeAccount], in topology: Topology, isOfSite: Bool = false, sight: Sight = Sight()) {
+  ///   - isLedByWorkers: whether the run has gone on without that site's servers.
+  package init(
+    of accounts: [NodeAccount], in topology: Topology, isOfSite: Bool = false, isLedByWorkers: Bool = false,
+    sight: Sight = Sight()
+  ) {
     var recorded = accounts.filter { !$0.periods.isEmpty }.sorted { $0.node < $1.node }
     for index in recorded.indices { recorded[index].complete(with: sight) }
     let servers = recorded.filter { $0.node.role == .server }
-    let leading = servers.isEmpty ? recorded : servers
+    let leading = servers.isEmpty || isLedByWorkers ? recorded.filter { $0.node.role == .worker } : servers
     let byNode = Dictionary(uniqueKeysWithValues: recorded.map { ($0.node, $0) })
     let quorums = topology.quorums
     self.accounts = byNode

@@ -60,7 +60,9 @@ extension RunHistory {
       }
       return account
     }
-    return Diagnosis(of: accounts, in: topology, isOfSite: site != nil, sight: sight ?? look(at: accounts))
+    return Diagnosis(
+      of: accounts, in: topology, isOfSite: site != nil, isLedByWorkers: isLedByWorkers,
+      sight: sight ?? look(at: accounts))
   }
 
   /// The last step of `node`. With a full disk, only its heartbeat may have that.

@@ -11,11 +11,11 @@ extension RunHistory {
   ///
   /// - Parameter workers: the summaries of the workers; empty while the run is unfinished.
   package func nodeFindings(workers: [RunSummary.Node]) -> [Finding] {
-    let seen = hasServers ? observations(of: workers) : countedObservations
+    let seen = isLedByWorkers ? countedObservations : observations(of: workers)
     return distantServers + seen.compactMap { lateAttack(in: $0) ?? $0.finding(in: topology) }
   }
 
-  /// What the servers have told the workers of a site without servers. Only that compares them with other workers.
+  /// What the servers have told the workers of a site that `isLedByWorkers`. Only that compares them with others.
   private var countedObservations: [WorkerObservation] {
     topology.quorums.workerIDs.filter { nodes[$0] != nil }.compactMap { worker -> WorkerObservation? in
       guard let counts = directory.readSummary(of: worker, in: topology)?.momentums, counts.steps > 0 else {

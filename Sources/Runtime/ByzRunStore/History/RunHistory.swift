@@ -122,11 +122,20 @@ package struct RunHistory: Sendable {
   /// False for a site that runs only workers.
   package var hasServers: Bool { nodes.keys.contains { $0.role == .server } }
 
-  /// The nodes whose steps count as those of the run: the honest servers, or the workers of a site without servers.
-  package var leadingNodes: [(id: NodeID, history: NodeHistory)] { hasServers ? honestServers : honestWorkers }
+  /// Whether only a site's workers show how the run goes: it has no servers, or the run has gone on without them.
+  ///
+  /// A worker is normally one step ahead, since it counts its momentums. It gets further only with the models of other
+  /// servers. All these records are the site's own.
+  var isLedByWorkers: Bool {
+    !hasServers || site != nil && medianStep(of: honestWorkers) > medianStep(of: honestServers) + 1
+  }
 
-  /// The median of the steps of `leadingNodes`.
-  package var step: Int { leadingNodes.map { step(of: $0.id) }.upperMedian ?? 0 }
+  /// The step that the run has reached: the median of the honest servers, unless it `isLedByWorkers`.
+  package var step: Int { medianStep(of: isLedByWorkers ? honestWorkers : honestServers) }
+
+  private func medianStep(of group: [(id: NodeID, history: NodeHistory)]) -> Int {
+    group.map { step(of: $0.id) }.upperMedian ?? 0
+  }
 
   /// The honest servers' evaluations: for each step, the medians of `value` and of the times, in seconds since the
   /// run's start.

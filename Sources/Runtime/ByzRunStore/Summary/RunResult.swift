@@ -184,8 +184,9 @@ package struct RunResult: Equatable {
 
 extension RunResult {
   /// How a run ended for a site, which believes its own nodes and sees no others.
-  package init(ofSite nodeOutcomes: [NodeID: NodeOutcome], finalModel: FinalModel = .missing) {
+  package init(ofSite nodeOutcomes: [NodeID: NodeOutcome], finalModel: FinalModel = .missing, in topology: Topology) {
     let all = nodeOutcomes.values
+    let losses = finalModel == .missing ? Self.losses(ofSite: nodeOutcomes, in: topology) : []
     let isUnmoved = finalModel != .missing && all.contains(where: \.isUnmoved)
     let outcome: Outcome =
       if finalModel != .missing {
@@ -195,19 +196,27 @@ extension RunResult {
       } else if all.contains(where: \.isStopped) || all.allSatisfy(\.hasLeft) {
         .stopped
       } else {
-        all.contains(where: \.isInterrupted) ? .interrupted : .failed
+        losses.isEmpty && all.contains(where: \.isInterrupted) ? .interrupted : .failed
       }
     self.outcome = outcome
     self.nodeOutcomes = nodeOutcomes
     reasons =
-      Self.sentences(about: nodeOutcomes.keys.sorted(), nodeOutcomes)
+      (outcome == .failed ? losses : []) + Self.sentences(about: nodeOutcomes.keys.sorted(), nodeOutcomes)
       + Self.sentences(about: finalModel, isUnmoved: isUnmoved)
     lost = Set(nodeOutcomes.filter { $0.value.isLost(after: outcome, isHonest: true) }.keys)
   }
 
+  /// A sentence for each role in which the site has lost nodes that the remaining steps need, even if the nodes of all
+  /// other sites run. No claim of another site counts, so attackers cannot cause this by lying.
+  private static func losses(ofSite nodeOutcomes: [NodeID: NodeOutcome], in topology: Topology) -> [String] {
+    topology.lossSentences(about: Array(nodeOutcomes.filter { $0.value.isGone && !$0.value.hasMadeAllSteps }.keys))
+  }
+
   /// Whether a site's result is final. It is not while one of its nodes runs, since the other sites may need that node.
-  /// If all of the site's servers have diverged, its workers would wait in vain.
-  package static func isFinal(ofSite nodeOutcomes: [NodeID: NodeOutcome]) -> Bool {
+  /// But that node would wait in vain if all of the site's servers have diverged, or the run needs nodes that it has
+  /// lost.
+  package static func isFinal(ofSite nodeOutcomes: [NodeID: NodeOutcome], in topology: Topology) -> Bool {
+    if !losses(ofSite: nodeOutcomes, in: topology).isEmpty { return true }
     let servers = nodeOutcomes.filter { $0.key.role == .server }.values
     let hasDiverged = !servers.isEmpty && servers.allSatisfy(\.isDiverged)
     return hasDiverged || !nodeOutcomes.values.contains { $0.state == .running }

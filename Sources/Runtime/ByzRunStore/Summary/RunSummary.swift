@@ -66,7 +66,7 @@ package struct RunSummary: Codable, Sendable {
   /// Unusual measurements of the model and of the nodes, including those with an injected fault.
   package var findings: [Finding] = []
   /// The step of the slowest honest server that was not lost; if the run did not complete, the median, since some
-  /// servers may have been restarting.
+  /// servers may have been restarting. At a site without running servers, workers take their place.
   package var steps: Int
   /// The seconds from the first to the last step of the server that determines `steps`, since its last start. In a
   /// simulated run, this is virtual time.
@@ -164,7 +164,7 @@ extension RunDirectory {
     let blockages = finalModel == .missing ? convicted.blockages(in: topology) : []
     let result =
       site != nil
-      ? RunResult(ofSite: nodeOutcomes, finalModel: finalModel)
+      ? RunResult(ofSite: nodeOutcomes, finalModel: finalModel, in: topology)
       : RunResult(nodeOutcomes, finalModel: finalModel, violations: violations + blockages, in: topology)
     var summary = SummaryBuilder(
       topology: topology, directory: self, launchedAt: launchedAt, result: result, late: late
@@ -264,17 +264,21 @@ struct SummaryBuilder {
     let history = RunHistory(of: topology, in: directory).updated()
     let summaries = nodeSummaries(with: history)
     let honest = summaries.filter { topology.isHonest($0.key) && !result.lost.contains($0.key) }
-    // In the nodes' order, since the rounding of sums depends on it.
+    // In the nodes' order, since the rounding of sums depends on it. What a site's server has measured before the run
+    // went on without it says nothing of the run's model.
     let servers = topology.quorums.serverIDs.compactMap { honest[$0] }
+      .filter { !history.isLedByWorkers || $0.outcome == .completed }
     let workers = topology.quorums.workerIDs.compactMap { honest[$0] }
     let foreign = Set(topology.quorums.nodeIDs).subtracting(history.nodes.keys)
     func isOwn(_ node: RunSummary.Node) -> Bool { NodeID(node.id).map(foreign.contains) != true }
     func isBehind(_ one: NodeSummary, _ other: NodeSummary) -> Bool {
       (one.step, -(one.lastStepAt ?? 0)) < (other.step, -(other.lastStepAt ?? 0))
     }
-    let leading = history.hasServers ? servers : workers
+    let leading = history.isLedByWorkers ? workers : servers
     let typical = result.outcome == .completed ? leading.min(by: isBehind) : leading.upperMedian(by: isBehind)
-    let steps = typical?.step ?? history.step
+    // A site's nodes can get the final model without having made the last steps.
+    let isSiteAtEnd = history.site != nil && [.completed, .uncertified].contains(result.outcome)
+    let steps = isSiteAtEnd ? topology.training.steps : typical?.step ?? history.step
     let seconds = typical?.seconds
     let sent: [String: TrafficCounters.Sent] = honest.values.reduce(into: [:]) {
       $0.merge($1.sent, uniquingKeysWith: +)
@@ -313,7 +317,7 @@ struct SummaryBuilder {
       findings: history.modelFindings(servers: servers) + history.nodeFindings(workers: workerNodes),
       steps: steps, seconds: seconds, timedSteps: typical.flatMap { stepsSinceRestart(of: $0, history) },
       stepsPerSecond: stepsPerSecond.flatMap { $0.isFinite && $0 >= 0 ? $0 : nil },
-      secondsToFirstStep: launchedAt.flatMap { start in firstSteps(of: servers).max().map { $0 - start } },
+      secondsToFirstStep: launchedAt.flatMap { start in firstSteps(of: leading).max().map { $0 - start } },
       accuracy: median(of: servers.compactMap(\.accuracy)),
       bestAccuracy: median(of: servers.compactMap(\.bestAccuracy)), loss: median(of: servers.compactMap(\.loss)),
       metrics: metrics(of: servers), modelSpread: modelSpread, agreement: agreement,
@@ -417,10 +421,10 @@ struct SummaryBuilder {
     return steps > 0 && !sent.isEmpty ? Double(sent.reduce(0, +)) / Double(steps) : nil
   }
 
-  /// The times of the servers' first steps, without those that were restarted later.
-  private func firstSteps(of servers: [NodeSummary]) -> [Double] {
-    let earliest = servers.compactMap(\.firstStepAt).min() ?? 0
-    return servers.filter { $0.restarts == 0 || $0.startedAt < earliest }.compactMap(\.firstStepAt)
+  /// The times of the first steps of `nodes`, without those that were restarted later.
+  private func firstSteps(of nodes: [NodeSummary]) -> [Double] {
+    let earliest = nodes.compactMap(\.firstStepAt).min() ?? 0
+    return nodes.filter { $0.restarts == 0 || $0.startedAt < earliest }.compactMap(\.firstStepAt)
   }
 
   private func pulled(_ workers: [NodeSummary]) -> [String: Double]? {
