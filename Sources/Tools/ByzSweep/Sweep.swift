@@ -188,6 +188,9 @@ package final class Sweep {
           + "guaranteed; results.csv marks them")
     }
     if let previous = progress.previous { display.show(previous) }
+    for run in (rows + others).filter({ $0.summary == nil }).compactMap(\.run) {
+      if let sentence = try directory.archiveUnreadableResult(of: run) { display.show("warning: \(sentence)") }
+    }
     if let name = directory.archivePreviousResults(besides: knownRuns) {
       display.show("results of another grid, program or kind of run were moved to \(name)")
     }

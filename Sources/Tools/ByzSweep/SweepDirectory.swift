@@ -160,22 +160,37 @@ extension SweepDirectory {
     rmdir(running)
   }
 
-  /// Renames the results and the table if they contain runs that are not in `known`, such as those of another program.
+  /// Renames the directory of a finished run whose summary cannot be read, since repeating the run would replace it.
+  ///
+  /// - Returns: a sentence about that; nil if there is no such directory.
+  func archiveUnreadableResult(of run: SweptRun) throws -> String? {
+    let directory = finished(run)
+    guard access(directory.path, F_OK) == 0, directory.readSummary() == nil else { return nil }
+    let number = (1...).first { access("\(directory.path)-unreadable-\($0)", F_OK) != 0 } ?? 1
+    let archive = "\(directory.path)-unreadable-\(number)"
+    guard rename(directory.path, archive) == 0 else { throw WriteFailure(path: archive, Errno.last) }
+    return "\(RunDirectory.shown(directory.summary)) cannot be read, so the run counts as unfinished; its files are "
+      + "now in \(RunDirectory.shown(archive))"
+  }
+
+  /// Renames the results and what was made of them if they contain runs that are not in `known`, such as those of
+  /// another program.
   ///
   /// - Returns: the new name of the results; nil if they were not renamed.
   func archivePreviousResults(besides known: Set<String>) -> String? {
     guard access(results, F_OK) == 0 else { return nil }
     // Unreadable results are kept, too.
-    if let text = try? RunDirectory.text(of: "results.csv", inSweep: path) {
-      let previous = CSV.rows(text)
-      guard let idIndex = previous.first?.firstIndex(of: SweepRow.idColumn) else { return nil }
+    if let text = try? RunDirectory.text(of: "results.csv", inSweep: path), case let previous = CSV.rows(text),
+      let idIndex = previous.first?.firstIndex(of: SweepRow.idColumn)
+    {
       // Invalid combinations have no run.
       let runs = Set(previous.dropFirst().compactMap { $0.count > idIndex && !$0[idIndex].isEmpty ? $0[idIndex] : nil })
       guard !runs.isSubset(of: known) else { return nil }
     }
     let number = (1...).first { access("\(path)/results-\($0).csv", F_OK) != 0 } ?? 1
-    rename(table, "\(path)/table-\(number).md")
-    rename(results, "\(path)/results-\(number).csv")
+    for (stem, suffix) in [("table", "md"), ("worst-case", "json"), ("report", "html"), ("results", "csv")] {
+      rename("\(path)/\(stem).\(suffix)", "\(path)/\(stem)-\(number).\(suffix)")
+    }
     return "results-\(number).csv"
   }
 

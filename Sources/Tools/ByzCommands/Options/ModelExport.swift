@@ -20,11 +20,7 @@ struct ModelExport {
 
   /// Writes a safetensors file, and returns the lines that describe it.
   func write(toFile path: String) throws -> String {
-    let target = URL(filePath: path).resolvingSymlinksInPath().path
-    let initial = topology.initialModel.map { URL(filePath: $0).resolvingSymlinksInPath().path }
-    try require(
-      target != initial || !topology.model.hasPlaceholders,
-      "\(path) is the initial_model, from which this run takes its frozen and local tensors; choose another name")
+    try OutputFile(path: path, inputs: [topology.initialModel].compactMap(\.self)).check()
     // Beside the file, since frozen tensors may not fit into the directory for temporary files.
     let scratch = RunDirectory.absolute("\(path).added-\(getpid())")
     let additions = program.map { _ in "\(scratch)/added.safetensors" }
@@ -44,13 +40,14 @@ struct ModelExport {
 
   /// Lets the model's library write a directory, and returns the lines that describe it.
   func write(toDirectory path: String) throws -> String {
+    // The library replaces files one by one, and they may be those of the model that the program loads.
+    try require(RunDirectory.isUnused(path), "\(path) is not empty; name a new directory")
     let local = try localState()
     let running = try startProgram()
     let target = realPath(RunDirectory.absolute(path))
     if Confinement.current?.sandbox == nil {
       try running.save(model.parameters, seed: topology.seed, local: local, to: target)
     } else {
-      try require(RunDirectory.isUnused(path), "\(path) is not empty; name a new directory")
       // The working directory gets its name back only once it is swept.
       let saved = "\(target).saved-\(getpid())/.export"
       defer { try? FileManager.default.removeItem(atPath: parentDirectory(of: saved)) }

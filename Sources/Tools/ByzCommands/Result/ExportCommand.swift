@@ -46,7 +46,7 @@ struct ExportCommand: Command {
 
   @OptionGroup var run: RunArgument
 
-  @Argument(help: "The file to write, NAME.safetensors; or a directory for save_pretrained.", completion: .file())
+  @Argument(help: "The file to write, NAME.safetensors; or a new directory for save_pretrained.", completion: .file())
   var file: String
 
   @Argument(help: "The program of a PyTorch model, which is executed.", completion: .file(extensions: ["py"]))

@@ -127,7 +127,7 @@ struct ReportCommand: Command {
       return [directory]
     }
     let file = output ?? "report.\(format.rawValue)"
-    try replaceFile(at: file, with: contents)
+    try OutputFile(path: file).write(contents)
     return [file]
   }
 }

@@ -12,7 +12,7 @@ struct ProposeCommand: Command {
     discussion: """
       Writes one file with the topology, its program and its initial model. Send it to every host, where \
       \(executableName) accept shows it and runs it. The file's name becomes the id of the run, so each run needs a \
-      new one:
+      new one. A proposal that has all keys is never replaced:
 
         \(executableName) propose topology.yaml second.proposal --set training.learning_rate=0.1
 
@@ -69,7 +69,7 @@ struct ProposeCommand: Command {
     {
       note((["the changes since the earlier proposal:"] + lines.map(\.sanitized)).joined(separator: "\n"))
     }
-    try replaceFile(at: path, with: Data(proposal.bytes))
+    try OutputFile(path: path).write(Data(proposal.bytes))
     for warning in proposal.topology.warnings + proposal.topology.toleranceWarnings { note("warning: \(warning)") }
     return try finish(printing: "\(path) proposes \(proposal.subject)\n\(nextStep(for: proposal))\n")
   }
