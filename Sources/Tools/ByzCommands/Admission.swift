@@ -209,7 +209,7 @@ package struct Admission {
     let program = try sealed ?? checkingUsage { try SealedProgram(of: code, in: topology, at: path) }
     for warning in program.warnings where SandboxOptions.Choice.inherited == nil { note("warning: \(warning)") }
     let grants = try grants(beside: siteKeys)
-    let choices = choices ?? siteKeys.map { HostChoices(recordedWith: $0) } ?? HostChoices()
+    let choices = try choices ?? siteKeys.map { try HostChoices(recordedWith: $0) } ?? HostChoices()
     choices.selectLedger()
     // With a program that was sealed for a site, the initial model has the hash that the site has accepted.
     let accepted = choices.dataPaths + (sealed == nil ? [] : [topology.initialModel].compactMap(\.self))

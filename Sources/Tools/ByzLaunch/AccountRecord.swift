@@ -13,9 +13,9 @@ protocol AccountRecord: Codable {
 
 extension AccountRecord {
   /// The record of the directory at `path`; nil if there is none.
-  static func saved(for path: String) -> Self? {
-    FileManager.default.contents(atPath: file(for: path)).flatMap { try? JSON.value(Self.self, in: $0) }
-  }
+  ///
+  /// - Throws: if there is one that cannot be read.
+  static func saved(for path: String) throws(Failure) -> Self? { try JSON.value(Self.self, savedAt: file(for: path)) }
 
   func save(for path: String) throws(Failure) {
     let file = Self.file(for: path)
@@ -29,7 +29,7 @@ extension AccountRecord {
 
   static func remove(for path: String) { unlink(file(for: path)) }
 
-  private static func file(for path: String) -> String {
+  static func file(for path: String) -> String {
     let resolved = URL(filePath: RunDirectory.absolute(path)).resolvingSymlinksInPath().path
     return "\(stateDirectory)/\(kind)/\(sha256(of: resolved).hexadecimal).json"
   }
@@ -49,6 +49,20 @@ struct OwnKeys: AccountRecord {
   /// The ids of the accepted runs, in order. A proposal that lacks keys does not count.
   var runs: [String] = []
   var confirmedMembers: [String] = []
+}
+
+extension OwnKeys {
+  /// A record from before a field was added gets that field's default.
+  init(from decoder: any Decoder) throws {
+    let fields = try decoder.container(keyedBy: CodingKeys.self)
+    publicKeys = try fields.decode(Set<String>.self, forKey: .publicKeys)
+    terms = try fields.decodeIfPresent(String.self, forKey: .terms)
+    grants = try fields.decodeIfPresent(Grants.self, forKey: .grants)
+    choices = try fields.decodeIfPresent(HostChoices.self, forKey: .choices) ?? HostChoices()
+    accepted = try fields.decodeIfPresent([String].self, forKey: .accepted) ?? []
+    runs = try fields.decodeIfPresent([String].self, forKey: .runs) ?? []
+    confirmedMembers = try fields.decodeIfPresent([String].self, forKey: .confirmedMembers) ?? []
+  }
 }
 
 /// The record of a run directory whose nodes were started on this host.

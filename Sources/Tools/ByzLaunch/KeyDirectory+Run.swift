@@ -21,7 +21,7 @@ extension KeyDirectory {
     let run = resumed ?? RunDirectory(path: parentDirectory(of: file))
     let isInRun = resumed == nil ? TopologyFile(path: file).isInRun : file.isBeneath(run.path)
     if !isInRun && (exists || resumed == nil) { return beside }
-    if let record = OwnRun.saved(for: run.path) { return KeyDirectory(path: record.keys) }
+    if let record = try OwnRun.saved(for: run.path) { return KeyDirectory(path: record.keys) }
     // A launcher of all nodes makes keys for that run alone, if the topology has none.
     if !isInRun || exists && run.site == nil && !beside.hasLinks { return beside }
     throw Failure(

@@ -88,14 +88,15 @@ import Testing
     let hosts = try Hosts()
     defer { hosts.cleanUp() }
     let run = try launchEndless(hosts)
-    let mark = "\(try hosts.remoteDirectory("alpha"))/launch.json"
+    let directory = try hosts.remoteDirectory("alpha")
+    let marks = ["launch.json", "order.json"].map { "\(directory)/\($0)" }
     try hosts.unplug("alpha")
-    // A session that is still connected would write the file again.
+    // A session that is still connected would write the files again.
     #expect(run.waits(for: "alpha is unreachable"))
-    rename(mark, "\(mark).away")
+    for mark in marks { rename(mark, "\(mark).away") }
     hosts.plugIn("alpha")
     #expect(run.waits(for: "alpha: it reported: "))
-    rename("\(mark).away", mark)
+    for mark in marks { rename("\(mark).away", mark) }
     #expect(run.waits(for: "alpha is back after "))
     run.process.interrupt()
     #expect(try run.wait().status == 130 && hosts.files.summary().lost.isEmpty)

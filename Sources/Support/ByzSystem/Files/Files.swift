@@ -145,6 +145,19 @@ package enum JSON {
     return try decoder.decode(type, from: data)
   }
 
+  /// The value in a file that this account has written; nil if there is no such file.
+  ///
+  /// - Throws: if the file cannot be read or decoded. Taking it for absent would lead to its replacement.
+  package static func value<Value: Decodable>(_ type: Value.Type, savedAt path: String) throws(Failure) -> Value? {
+    guard access(path, F_OK) == 0 else { return nil }
+    guard let data = FileManager.default.contents(atPath: path), let saved = try? value(type, in: data) else {
+      throw Failure(
+        description: "cannot read the record \(path): it is damaged, not readable, or from a later version of byzsgd; "
+          + "restore it, or move it away to continue without it")
+    }
+    return saved
+  }
+
   package static func write(_ value: some Encodable, to path: String) throws {
     try replaceFile(at: path, with: text(of: value))
   }

@@ -52,7 +52,7 @@ struct RemoteShellOptions: ParsableArguments {
   /// - Throws: `UsageFailure` if the run is in another directory on the hosts. The record alone must not choose it:
   ///   hosts execute what they find there.
   func completed(for record: LaunchRecord) throws -> RemoteShellOptions {
-    let previous = RemoteShellSettings.saved(for: record)
+    let previous = try RemoteShellSettings.saved(for: record)
     var options = self
     options.ssh = ssh ?? previous?.ssh
     options.program = program ?? previous?.program

@@ -216,7 +216,7 @@ struct AcceptCommand: Command {
 
   private func launch(_ proposal: Proposal, in membership: Membership, after condition: StartCondition) throws -> Int32
   {
-    let hasStarted = membership.hasStarted(proposal)
+    let hasStarted = try membership.hasStarted(proposal)
     try checkingUsage { try membership.claim(ending: hasStarted ? [] : membership.servingProcesses()) }
     var options = try LaunchOptions.parse([])
     options.terminal = terminal

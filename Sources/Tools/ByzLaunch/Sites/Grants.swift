@@ -20,7 +20,7 @@ package struct Grants: Codable, Equatable {
   package init(storedIn keys: KeyDirectory, isNamed: Bool) throws(Failure) {
     let file = Self.file(in: keys)
     guard access(file, F_OK) == 0 else { return }
-    let record = OwnKeys.saved(for: keys.path)
+    let record = try OwnKeys.saved(for: keys.path)
     guard let stored = try? JSON.value(Grants.self, in: readNamedFile(file, atMost: 1 << 20)),
       record == nil ? isNamed : record?.grants == stored
     else {
@@ -40,7 +40,7 @@ package struct Grants: Codable, Equatable {
   }
 
   package func store(in keys: KeyDirectory) throws {
-    var record = OwnKeys.saved(for: keys.path) ?? OwnKeys()
+    var record = try OwnKeys.saved(for: keys.path) ?? OwnKeys()
     record.grants = self
     try record.save(for: keys.path)
     try JSON.write(self, to: Self.file(in: keys))

@@ -14,13 +14,13 @@ import Testing
     let settings = RemoteShellSettings(ssh: "ssh -F 'my file'", program: nil)
     let record = LaunchRecord(name: "test", shell: .ssh, hosts: [])
     let other = LaunchRecord(name: "test", shell: .ssh, hosts: [])
-    #expect(RemoteShellSettings.saved(for: record, in: directory) == nil)
+    #expect(try RemoteShellSettings.saved(for: record, in: directory) == nil)
     try settings.save(for: record, in: directory)
-    #expect(RemoteShellSettings.saved(for: record, in: directory) == settings)
-    #expect(RemoteShellSettings.saved(for: other, in: directory) == nil)
+    #expect(try RemoteShellSettings.saved(for: record, in: directory) == settings)
+    #expect(try RemoteShellSettings.saved(for: other, in: directory) == nil)
     // A resumed run keeps its directory.
     let resumed = LaunchRecord(name: "test", shell: .ssh, hosts: [], resuming: record)
-    #expect(RemoteShellSettings.saved(for: resumed, in: directory) == settings)
+    #expect(try RemoteShellSettings.saved(for: resumed, in: directory) == settings)
   }
 
   @Test func theOldestFilesAreRemoved() throws {

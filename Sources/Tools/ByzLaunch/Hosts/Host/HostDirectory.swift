@@ -42,18 +42,25 @@ struct HostDirectory {
   var preflightLog: String { "\(path)/trial.log" }
 
   var hasOrder: Bool { access(order, F_OK) == 0 }
-  var launch: Launch? {
-    FileManager.default.contents(atPath: launchFile).flatMap { try? JSON.value(Launch.self, in: $0) }
+
+  /// The last launch; nil if there was none. If its file is missing or damaged, the order replaces it.
+  ///
+  /// - Throws: if the file is damaged, and there is no order.
+  func readLaunch() throws -> Launch? {
+    if let saved = try? JSON.value(Launch.self, savedAt: launchFile) { return saved }
+    guard let order = try? readOrder(at: order) else { return try JSON.value(Launch.self, savedAt: launchFile) }
+    // Nodes that are started again keep their checkpoints, and begin the run if they have none.
+    return Launch(launchedAt: order.launchedAt, wasStarted: true)
   }
 
   func write(_ launch: Launch) throws { try JSON.write(launch, to: launchFile) }
 
   /// - Parameter isStarting: whether a supervisor runs that may not hold the lock yet.
-  func status(isStarting: Bool) -> HostStatus {
+  func status(isStarting: Bool) throws -> HostStatus {
     guard access(path, F_OK) == 0 else { return HostStatus(phase: .absent) }
     // A supervisor removes the order before it ends, so the lock is read first.
     let isHeld = lock.isUnsupported ? isStarting : lock.isHeld
-    let launch = launch
+    let launch = try readLaunch()
     let phase: HostStatus.Phase =
       switch (hasOrder, isHeld || isStarting) {
       case (true, true): isHeld && launch?.wasStarted == true ? .running : .starting
@@ -186,9 +193,15 @@ struct HostDirectory {
     rmdir(URL(filePath: path).deletingLastPathComponent().path)
   }
 
+  /// Removes the order, after restoring the record of the launch from it if necessary.
+  func removeOrder() {
+    if (try? JSON.value(Launch.self, savedAt: launchFile)) == nil, let launch = try? readLaunch() { try? write(launch) }
+    unlink(order)
+  }
+
   /// Removes the order and the secret keys. The nodes cannot be started again without a new launch.
   func removeSecrets() {
-    unlink(order)
+    removeOrder()
     try? FileManager.default.removeItem(atPath: keys.path)
   }
 }

@@ -54,7 +54,9 @@ package final class HostSession {
   private var isDone: Bool { sent?.isIdle == true && sent?.isSent == true }
 
   /// Whether an earlier connection has brought the same order.
-  private var isRepeated: Bool { order != nil && hostDirectory.launch?.launchedAt == order?.order.launchedAt }
+  private func isRepeated() throws -> Bool {
+    try order != nil && hostDirectory.readLaunch()?.launchedAt == order?.order.launchedAt
+  }
 
   /// Returns whether no node runs, and the launcher has their files.
   package func run() -> Bool {
@@ -117,11 +119,11 @@ extension HostSession {
     case .order(let received):
       order = (received, Data(bytes))
       try hostDirectory.make()
-      if !isRepeated { try endEarlierLaunch(before: received) }
+      if try !isRepeated() { try endEarlierLaunch(before: received) }
     case .file(let path, let offset, let isExecutable):
-      if !isRepeated { try hostDirectory.write(bytes, of: path, at: offset, isExecutable: isExecutable) }
+      if try !isRepeated() { try hostDirectory.write(bytes, of: path, at: offset, isExecutable: isExecutable) }
     case .preflight:
-      if !isRepeated { try startPreflight() }
+      if try !isRepeated() { try startPreflight() }
     case .keys(let received):
       keys = received
     case .apply(let desired, let names, let lengths):
@@ -136,7 +138,7 @@ extension HostSession {
 
   /// Stops nodes that were unreachable when their run was stopped, before their files are replaced.
   private func endEarlierLaunch(before order: HostOrder) throws {
-    let own = hostDirectory.launch?.launchedAt ?? 0
+    let own = try hostDirectory.readLaunch()?.launchedAt ?? 0
     if own > order.launchedAt || hostDirectory.lock.holder != nil && own > order.previousLaunch ?? 0 {
       throw SessionEnd.rejected("the run was resumed from another copy of its directory; use that copy")
     }
@@ -159,7 +161,7 @@ extension HostSession {
   private func work() throws {
     supervisor?.process.reap()
     // Read before files are sent: once the supervisor has ended, the files of the nodes are complete.
-    var status = hostDirectory.status(isStarting: supervisor?.process.isRunning == true)
+    var status = try hostDirectory.status(isStarting: supervisor?.process.isRunning == true)
     status.hasRestarted = hasRestarted
     status.preflight = preflightReport
     hasMoreToSend = false
@@ -187,7 +189,8 @@ extension HostSession {
     case .stop: stop()
     case .remove: try hostDirectory.remove()
     case .refuse:
-      throw SessionEnd.rejected("the nodes have not been started in \(hostDirectory.path); stop the run and resume it")
+      throw SessionEnd.rejected(
+        "\(hostDirectory.path)/launch.json is missing, or is of an earlier launch; stop the run and resume it")
     }
   }
 
@@ -201,7 +204,7 @@ extension HostSession {
 
   private func startSupervisor() throws {
     let order = try hostDirectory.readOrder(at: hostDirectory.order)
-    let wasStarted = hostDirectory.launch?.wasStarted == true
+    let wasStarted = try hostDirectory.readLaunch()?.wasStarted == true
     if wasStarted && !order.mayRestart { return hostDirectory.removeSecrets() }
     if !wasStarted && supervisor != nil {
       hostDirectory.removeSecrets()
@@ -220,7 +223,7 @@ extension HostSession {
   }
 
   private func stop() {
-    unlink(hostDirectory.order)
+    hostDirectory.removeOrder()
     supervisor?.process.send(signal: SIGTERM)
     if let process = hostDirectory.lock.holder, process > 0 { kill(process, SIGTERM) }
   }

@@ -37,7 +37,7 @@ package enum Supervisor {
       inputWatch?.cancel()
     }
     for node in order.nodes { try hostDirectory.directory.makeDirectory(of: node) }
-    if hostDirectory.launch?.wasStarted == true {
+    if try hostDirectory.readLaunch()?.wasStarted == true {
       try processes.start(hostDirectory.revokeExits(of: order.nodes), again: true)
     } else {
       try processes.start(order.nodes)

@@ -61,7 +61,7 @@ extension RemoteNodes {
   ///   - stops: whether to end the nodes.
   ///   - report: see `Launcher`.
   /// - Returns: nil after an interruption. The nodes continue.
-  /// - Throws: if the run was resumed from another copy of its directory.
+  /// - Throws: if the run was resumed from another copy of its directory, or too many hosts cannot be watched.
   package func follow(stops: Bool, report: @escaping (RunSummary) throws -> Void) throws -> RunSummary? {
     let launcher = makeLauncher(report: report)
     let interruption = Interruption()
@@ -75,10 +75,16 @@ extension RemoteNodes {
       _ = settle("connecting to the hosts") { interruption.isRaised }
     }
     try checkLaunch()
-    if stops || launcher.watch(interruption) { return try launcher.conclude() }
+    if stops { return try launcher.conclude() }
+    let hasEnded = launcher.watch(interruption)
+    // The nodes of a host with another version count as lost, but they may well be running.
+    let isUnseen = { (view: HostView) in self.record.isDetached && view.link == .abandoned }
+    let seesEnough = topology.tolerance(of: machine.hosts.filter(isUnseen).flatMap(\.nodes)).mayCrash
+    if hasEnded && seesEnough { return try launcher.conclude() }
     display.finish()
     disconnect(isOnPurpose: interruption.isByUser)
-    return nil
+    guard hasEnded else { return nil }
+    throw Failure(description: "cannot watch the nodes on \(names(where: isUnseen)); no node was stopped")
   }
 
   private func makeLauncher(report: @escaping (RunSummary) throws -> Void) -> Launcher {

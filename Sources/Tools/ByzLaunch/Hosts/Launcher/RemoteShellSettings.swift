@@ -33,12 +33,12 @@ package struct RemoteShellSettings: Codable, Equatable {
   package func remember(for record: LaunchRecord, of topology: Topology) throws {
     var all = self
     all.launch = Self.digest(of: topology, over: record.shell)
-    if all != Self(ssh: nil, program: nil) || Self.saved(for: record) != nil { try all.save(for: record) }
+    if try all != Self(ssh: nil, program: nil) || Self.saved(for: record) != nil { try all.save(for: record) }
   }
 
   /// Whether `topology` sends what the user has sent when they launched the run of `record`, and to the same hosts.
-  package static func permits(_ topology: Topology, of record: LaunchRecord) -> Bool {
-    digest(of: topology, over: record.shell) == saved(for: record)?.launch
+  package static func permits(_ topology: Topology, of record: LaunchRecord) throws -> Bool {
+    try digest(of: topology, over: record.shell) == saved(for: record)?.launch
   }
 
   /// Nil if the hosts get no variables, Python files or secret keys.
@@ -68,11 +68,12 @@ package struct RemoteShellSettings: Codable, Equatable {
   }
 
   /// Nil if nothing was saved for the run of `record`.
-  package static func saved(for record: LaunchRecord, in directory: String = Self.defaultDirectory)
+  ///
+  /// - Throws: if the saved settings cannot be read.
+  package static func saved(for record: LaunchRecord, in directory: String = Self.defaultDirectory) throws
     -> RemoteShellSettings?
   {
-    path(for: record, in: directory).flatMap { FileManager.default.contents(atPath: $0) }
-      .flatMap { try? JSON.value(RemoteShellSettings.self, in: $0) }
+    try path(for: record, in: directory).flatMap { try JSON.value(RemoteShellSettings.self, savedAt: $0) }
   }
 
   /// - Throws: if the file cannot be written.

@@ -52,7 +52,7 @@ extension DesiredHostState {
     /// Replace the last launch by that of the order.
     case prepare
     case start, stop, remove
-    /// The nodes should run, but the host has missed their launch.
+    /// The nodes should run, but the host has missed their launch, or has lost its record of it.
     case refuse
   }
 
@@ -67,6 +67,8 @@ extension DesiredHostState {
     return switch goal {
     case .known, .checked: .nothing
     case .running where host.launchedAt == launchedAt: host.phase == .down ? .start : .nothing
+    // A launcher that only watches must not stop nodes that may be those of its own launch.
+    case .running where host.launchedAt == nil && !hasOrder: .refuse
     case .running: !host.isIdle ? .stop : hasOrder ? .prepare : .refuse
     case .stopped: host.isIdle ? .nothing : .stop
     case .removed: host.phase == .absent ? .nothing : host.isIdle ? .remove : .stop
