@@ -112,8 +112,8 @@ extension Node {
     try pass(.restored(Self.checkpoints(of: id, in: topology, directory, logger: logger).updated(with: retained)))
   }
 
-  /// Ends a server that cannot save its final model, before it signs that. On a full disk it first waits for room, like a
-  /// paused process: a restart would lose all steps since the disk filled.
+  /// Ends a server that cannot save its final model, before it signs that. On a full disk it first waits for room, like
+  /// a paused process: a restart would lose all steps since the disk filled.
   private func ensureSaved(finalCheckpoint checkpoint: Checkpoint) throws {
     let deadline = ContinuousClock.now + Ending.maxOutage
     if !checkpoints.hasFinalModel, checkpoints.isDiskFull {

@@ -211,6 +211,10 @@ extension Transcript {
       let message = Message.hash(.model, step: try words.next { Int($0) }, try words.next(hash))
       return .received(message, from: try words.sender())
     case "saved": return .saved(Checkpoint(step: try words.next { Int($0) }, model: try words.next(vector)))
+    case "listed": return .listed(try words.next(steps))
+    case "listing":
+      let listing = ResumeVote(saved: try words.next(steps), isListing: true)
+      return .received(.resumption(listing), from: try words.sender())
     case "restored": return .restored([])
     case "generation":
       let record = GenerationRecord(entered: try words.next { Int($0) }, ready: try words.next { Int($0) })
@@ -308,6 +312,7 @@ extension Transcript {
     case .report(.counted(let step, let counts)):
       "counted \(step): "
         + counts.sorted { $0.key < $1.key }.map { "\($0.key) \(describe($0.value))" }.joined(separator: ", ")
+    case .keepCheckpoint(let step): "keep checkpoint \(step)"
     case .persistSigningLimit(let position):
       "reserve below \(position.step)" + (position.generation > 0 ? " in generation \(position.generation)" : "")
     case .warn(let warning): "warn \("\(warning)".prefix { $0 != "," && $0 != ":" })"
@@ -336,6 +341,7 @@ extension Transcript {
     case .hash(let kind, let step, let hash): "\(kind == .model ? "hash" : "gatherModelHash") \(step) \(hash)"
     case .agreement(let message): "\(message)"
     case .input(let instance, let vector, let author): "input \(instance.kind) \(instance.step) \(vector) of \(author)"
+    case .resumption(let vote) where vote.isListing: "listing saved=\(steps(vote.saved))"
     case .resumption(let vote):
       "vote saved=\(steps(vote.saved)) ready=\(steps(vote.ready)) \(vote.isWaiting ? "waiting" : "running")"
     case .generation(let vote): "generation \(vote.record.entered) \(vote.record.ready) \(flags(of: vote))"

@@ -134,6 +134,35 @@ import Testing
     #expect(try files.summary().steps == reached + 200)
   }
 
+  @Test func aRunWithoutItsCheckpointsBeginsAnewOnlyOnRequest() throws {
+    #expect(try launch(steps: 30).wait().status == 0)
+    for node in nodes {
+      let directory = files.nodeDirectory(of: node)
+      for name in try FileManager.default.contentsOfDirectory(atPath: directory) where name.hasSuffix(".safetensors") {
+        unlink("\(directory)/\(name)")
+      }
+    }
+    let refused = try resume()
+    #expect(refused.status == 64)
+    #expect(refused.errors.contains("--from-start"), "\(refused)")
+    let anew = try resume("--from-start")
+    #expect(anew.status == 0, "\(anew)")
+    #expect(anew.errors.contains("the run begins anew at step 0"))
+    #expect(steps(of: "server-0").last == 30)
+  }
+
+  /// A directory at the path of its final model makes the write fail.
+  @Test func aServerSignsNoModelThatItCannotSave() throws {
+    #expect(try launch(steps: 20, "--set", "faults={}").wait().status == 0)
+    let obstacle = "\(files.nodeDirectory(of: "server-0"))/checkpoint-30.safetensors/x"
+    try FileManager.default.createDirectory(atPath: obstacle, withIntermediateDirectories: true)
+    #expect(try resume("--set", "training.steps=30", "--set", "quorum.linger_ms=1000").status == 0)
+    #expect(files.log(of: "server-0").contains("cannot write"))
+    try Running(["export", files.path, directory["model.safetensors"]]).succeed()
+    let verdict = try Program.run("verify", directory["model.safetensors"], "\(files.path)/topology.yaml")
+    #expect(verdict.output.contains("signed by: server-1, server-2, server-3, server-4\n"), "\(verdict)")
+  }
+
   @Test func otherDirectoriesAreRejected() throws {
     let result = try Program.run("resume", directory.path)
     #expect(result.status == 64)

@@ -42,7 +42,7 @@ import Testing
     -> Certificate
   {
     Certificate(
-      settings: (other ?? topology).digestInput, generation: generation,
+      run: (other ?? topology).digest, settings: (other ?? topology).digestInput, generation: generation,
       signatures: Dictionary(uniqueKeysWithValues: signatures.map { ($0.statement.author, $0.signature) }))
   }
 

@@ -47,6 +47,31 @@ import Testing
     #expect(try steps() == [30, 38])
   }
 
+  @Test func theCheckpointOfAQuorumOutlastsNewerOnesAndAFullDisk() throws {
+    let topology = try topology(steps: 100)
+    try directory.makeDirectory(of: .server(0))
+    directory.markCommonStep(0, of: .server(0), in: topology)
+    for step in stride(from: 10, through: 80, by: 10) {
+      try directory.write(Checkpoint(step: step, model: Vector([1])), of: .server(0), in: topology)
+      if step <= 20 { directory.markCommonStep(step, of: .server(0), in: topology) }
+    }
+    #expect(directory.checkpointSteps(of: .server(0), in: topology) == [20, 50, 60, 70, 80])
+    #expect(throws: WriteFailure.self) {
+      try directory.makingRoom(for: .server(0), in: topology) { throw WriteFailure(path: "x", Errno.noSpace) }
+    }
+    #expect(directory.checkpointSteps(of: .server(0), in: topology) == [20, 80])
+  }
+
+  /// The initial model needs no file, so servers without files would otherwise agree on step 0.
+  @Test func aServerThatHasLostItsFilesDoesNotOfferTheStart() throws {
+    let topology = try topology(steps: 100)
+    try directory.makeDirectory(of: .server(0))
+    directory.markCommonStep(60, of: .server(0), in: topology)
+    let checkpoints = try directory.checkpoints(of: .server(0), in: topology)
+    #expect(checkpoints.found.isEmpty)
+    #expect(checkpoints.problems == ["\(directory.checkpoint(of: .server(0), step: 60)) is missing"])
+  }
+
   @Test func aNodeCannotResumeWithFewerStepsThanItHasSaved() throws {
     try directory.makeDirectory(of: .server(0))
     try directory.write(Checkpoint(step: 30, model: Vector([1])), of: .server(0), in: topology(steps: 100))

@@ -18,47 +18,34 @@ import Testing
     try TopologyFile(path: "\(Self.directory)/topology.yaml").read(overriding: assignments)
   }
 
-  /// The check by a later version, which has a new format and a new field.
-  private func laterCheck(in topology: Topology) -> CertificateCheck {
-    let settings = topology.digestInput
-      .replacing("byzsgd topology \(Topology.formatVersion)\n", with: "byzsgd topology \(Topology.formatVersion + 1)\n")
-      .replacing("\naggregation ", with: "\nnew field 7\naggregation ")
-    return CertificateCheck(
-      ofFileAt: "\(Self.directory)/model.safetensors", in: topology, spelled: settings, program: nil)
+  private func check(in topology: Topology) -> CertificateCheck {
+    CertificateCheck(ofFileAt: "\(Self.directory)/model.safetensors", in: topology)
   }
 
   @Test func thisVersionAcceptsIt() throws {
-    let check = CertificateCheck(ofFileAt: "\(Self.directory)/model.safetensors", in: try topology())
+    let check = check(in: try topology())
     #expect(check.outcome == .certified, "\(check.reason)")
     #expect(check.text(tolerating: 1).contains("topology digest: \(Self.digest)\n"))
     #expect(check.text(tolerating: 1).contains("sites: alpha, beta, delta, gamma\n"))
-  }
-
-  @Test func aVersionWithANewFieldAcceptsIt() throws {
-    let check = laterCheck(in: try topology())
-    #expect(check.outcome == .certified, "\(check.reason)")
-    #expect(check.unsignedSettings.contains("new field 7"))
-    #expect(check.text(tolerating: 1).contains("topology digest: \(Self.digest)\n"))
-    #expect(check.text(tolerating: 1).contains("Not covered"))
   }
 
   @Test(arguments: [
     ("run_id: ", "run_id: other-"), ("servers:\n  byzantine: 1", "servers:\n  byzantine: 0"), ("alpha", "omega"),
     ("steps: 10", "steps: 20"), ("retry_ms: 250", "retry_ms: 251"),
   ])
-  func aLaterVersionRefusesAnotherRun(text: String, replacement: String) throws {
+  func anotherRunIsRefused(text: String, replacement: String) throws {
     let original = try Repository.text(of: "Tests/Runtime/ByzRunStoreTests/Certified/topology.yaml")
     try #require(original.contains(text))
     let edited = try Topology(yaml: original.replacing(text, with: replacement), file: "topology.yaml")
-    #expect(laterCheck(in: edited).outcome == .notCertified)
+    #expect(check(in: edited).outcome == .notCertified)
   }
 
   /// A forger keeps the settings, whose digest the members confirm, and signs with keys of their own topology.
-  @Test func aLaterVersionRefusesOtherKeys() throws {
+  @Test func otherKeysAreRefused() throws {
     let original = try Repository.text(of: "Tests/Runtime/ByzRunStoreTests/Certified/topology.yaml")
     let key = try #require(try topology().publicKeys[.server(0)])
     let forged = SignedRun().key(of: .server(0)).publicKey
     let edited = try Topology(yaml: original.replacing("\(key)", with: "\(forged)"), file: "topology.yaml")
-    #expect(laterCheck(in: edited).reason.hasPrefix("the certificate is of a run whose topology has the digest"))
+    #expect(check(in: edited).reason.hasPrefix("the certificate is of a run whose topology has the digest"))
   }
 }

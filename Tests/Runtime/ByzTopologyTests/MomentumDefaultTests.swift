@@ -57,7 +57,7 @@ import Testing
     #expect(longer.training.momentum?.coefficient == 0.5)
     let other = try Topology(
       yaml: Examples.analytic, file: "other.yaml", overriding: ["training={steps: 300}"],
-      assuming: first.continuedMomentum)
+      assuming: first.keptFields)
     #expect(other.training.momentum?.coefficient == 0.5)
   }
 

@@ -39,8 +39,8 @@ extension Checkpoint {
   ///   - every: the interval, in steps, at which all nodes save one; 0 for never.
   ///   - current: the step that the node has just saved. Later checkpoints are of an earlier generation. They are kept
   ///     separately, so that they evict no new ones, and the run can still return to them.
-  ///   - common: the newest step that a quorum of servers is known to have saved, which may be 0; nil for a worker. That
-  ///     checkpoint stays, or else the next one.
+  ///   - common: the newest step that a quorum of servers is known to have saved, which may be 0; nil for a worker.
+  ///     That checkpoint stays, or else the next one.
   package static func kept(
     of steps: some Collection<Int>, savedEvery every: Int, at current: Int = .max, common: Int? = nil
   ) -> Set<Int> {

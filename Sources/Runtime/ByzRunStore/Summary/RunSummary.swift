@@ -206,7 +206,8 @@ extension RunDirectory {
       var metrics = metricsFollower(of: node, in: topology)
       metrics.update()
       // A full disk may have room only for the node's events.
-      let error = readAccount(of: node, in: topology).periods.last?.error
+      let damage = hasSummary(of: node) ? "\(Self.shown(summary(of: node))) is damaged, or of another run" : nil
+      let error = readAccount(of: node, in: topology).periods.last?.error ?? damage
       var outcome = NodeOutcome(
         nodeExit == .stopped ? .interrupted(nil) : .lost(error ?? nodeExit.map { "it \($0)" }),
         restarts: metrics.processes.restarts)
@@ -471,9 +472,6 @@ extension RunDirectory {
 
   /// The digest of the run that `node` has completed according to its summary; nil if it has completed none.
   func resultDigest(of node: NodeID, in topology: Topology) -> String? {
-    guard let data = read(summary(of: node), atMost: NodeFile.summary.limit(in: topology)),
-      let summary = try? JSON.value(NodeSummary.self, in: data), summary.outcome == .completed
-    else { return nil }
-    return summary.topologyDigest
+    uncheckedSummary(of: node, in: topology).flatMap { $0.outcome == .completed ? $0.topologyDigest : nil }
   }
 }

@@ -113,8 +113,8 @@ struct RunLaunch {
     if site == nil, shell == nil { try previous.checkCheckpoints(for: topology) }
     if previous.directory.isOfEarlierRelease {
       note(
-        "an earlier release of \(executableName) began this run; it keeps its settings, and continues with this release's arithmetic"
-      )
+        "an earlier release of \(executableName) began this run; it keeps its settings, and continues with this "
+          + "release's arithmetic")
     }
     let schedule = previous.topology.scheduleChange(to: topology, after: previous.directory.readSummary()?.steps)
     if let schedule, !options.terminal.quiet { note(schedule) }

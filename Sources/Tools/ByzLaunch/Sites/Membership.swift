@@ -31,7 +31,7 @@ package struct Membership {
     self.directory = directory
     self.isAdopting = isAdopting
     // Without the keys, the user has begun again.
-    let saved = isDirectory("\(directory)/keys") ? OwnKeys.saved(for: "\(directory)/keys") : nil
+    let saved = try isDirectory("\(directory)/keys") ? OwnKeys.saved(for: "\(directory)/keys") : nil
     record = saved ?? OwnKeys()
     guard saved == nil, !isAdopting else { return }
     if !keys.entries.isEmpty || isLink(keys.path) { throw Self.refusal(of: keys.path) }
@@ -215,8 +215,8 @@ package struct Membership {
   // MARK: - Launching
 
   /// Whether this host has started its nodes for the accepted `proposal` before.
-  package func hasStarted(_ proposal: Proposal) -> Bool {
-    OwnRun.saved(for: run(of: proposal).path).map { $0.terms == record.terms } ?? false
+  package func hasStarted(_ proposal: Proposal) throws -> Bool {
+    try OwnRun.saved(for: run(of: proposal).path).map { $0.terms == record.terms } ?? false
   }
 
   /// The processes of this host's nodes that only serve a result.
@@ -247,7 +247,9 @@ package struct Membership {
 
 extension HostChoices {
   /// Those that were recorded with `keys`; none for a copy of these keys.
-  package init(recordedWith keys: KeyDirectory) { self = OwnKeys.saved(for: keys.path)?.choices ?? HostChoices() }
+  package init(recordedWith keys: KeyDirectory) throws {
+    self = try OwnKeys.saved(for: keys.path)?.choices ?? HostChoices()
+  }
 }
 
 extension KeyDirectory {

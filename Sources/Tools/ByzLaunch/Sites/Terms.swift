@@ -83,7 +83,7 @@ package struct Terms {
   ///   - advice: what else the user has to do after accepting a proposal, as a sentence without its full stop.
   /// - Throws: unless these are the terms that were accepted last with `keys`, or `run` was started here with them.
   package func admit(by keys: KeyDirectory, continuing run: String? = nil, advice: String? = nil) throws(Failure) {
-    let started = run.flatMap { OwnRun.saved(for: $0) }?.terms
+    let started = try run.flatMap(OwnRun.saved)?.terms
     if started == value { return }
     let steps =
       "\(executableName) accept \(Membership.acceptedFile) restores what you accepted last, and any change needs a new "
@@ -99,7 +99,7 @@ package struct Terms {
       throw Failure(description: "the terms are not those that you have accepted:\n\(changes.joined())\(steps)")
     }
     // An archive from a partner can replace this file together with the topology.
-    if let record = OwnKeys.saved(for: keys.path), record.terms != value {
+    if let record = try OwnKeys.saved(for: keys.path), record.terms != value {
       throw Failure(description: "\(Self.file(in: keys.path)) is not the file that byzsgd wrote there; \(steps)")
     }
   }

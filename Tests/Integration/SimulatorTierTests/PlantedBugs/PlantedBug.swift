@@ -57,6 +57,8 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case frozenClaims = "frozen-claims"
   /// A server with enough signed checkpoints of a step takes none of earlier steps, and waits without a complaint.
   case newestCheckpointsOnly = "newest-checkpoints-only"
+  /// A server deletes old checkpoints even if no quorum has a newer one.
+  case unlistedDisks = "unlisted-disks"
   /// A node ends at its last step, and does not serve the others.
   case noLingering = "no-lingering"
   /// A worker whose training loop has ended sends zeros instead of leaving.

@@ -49,6 +49,7 @@ import Testing
     Case(.hastyGeneration, .generations, seed: 5_005, steps: 20, .paper),
     Case(.forgottenDepartures, .liveness, seed: 5_060, steps: 20, .paper),
     Case(.frozenClaims, .rollback, seed: 5_062, steps: 40, .paper),
+    Case(.unlistedDisks, .rollback, seed: 5_000, steps: 40, .disks),
     Case(.creditedForwarder, .quorum, seed: 9_538, steps: 6, .hostile),
     Case(.shortDeadlines, .agreement, seed: 5_003, steps: 20, .agreed),
     Case(.earlyGivingUp, .agreement, seed: 5_009, steps: 20, .agreed),

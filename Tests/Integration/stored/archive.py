@@ -1,0 +1,76 @@
+"""Packs a directory of samples so that it has no secret and no path of this machine, and unpacks it anywhere."""
+
+import hashlib
+import io
+import os
+import re
+import tarfile
+from pathlib import Path
+
+SAMPLES = Path(__file__).parent / "samples"
+# These stand for the directory of the samples, and for the secret in a key's file.
+TOP = b"/TOP-OF-SAMPLES"
+SECRET = b"SECRET-OF-TESTS"
+
+
+def secret_of(node):
+    """The secret key that every sample has for `node`. It protects nothing."""
+    return hashlib.blake2b(node.encode(), digest_size=20).hexdigest().encode()
+
+
+def record_name(directory):
+    """The name of the file in which an account keeps its record of `directory`."""
+    return hashlib.sha256(os.fsencode(directory)).hexdigest() + ".json"
+
+
+def pack(top, file, private_paths):
+    """Stores all that is in `top`. Each of `private_paths`, which may occur in logs, is replaced by a dummy."""
+    directories = {record_name(path): str(path.relative_to(top)) for path in top.rglob("*") if path.is_dir()}
+    # A release's samples are never made again.
+    with tarfile.open(file, "x:xz") as archive:
+        for path in sorted(top.rglob("*")):
+            entry = tarfile.TarInfo(str(path.relative_to(top)))
+            entry.mode = path.lstat().st_mode & 0o777
+            content = b""
+            if path.is_symlink():
+                entry.type = tarfile.SYMTYPE
+                entry.linkname = os.path.relpath(path.resolve(), path.parent)
+            elif path.is_dir():
+                entry.type = tarfile.DIRTYPE
+            else:
+                content = without_secrets(path, top, private_paths)
+                entry.size = len(content)
+                if path.name in directories:
+                    entry.pax_headers = {"comment": directories[path.name]}
+            archive.addfile(entry, io.BytesIO(content))
+
+
+def without_secrets(path, top, private_paths):
+    content = path.read_bytes().replace(os.fsencode(top), TOP)
+    for private in private_paths:
+        content = content.replace(os.fsencode(private), b"/elsewhere")
+    if path.suffix == ".secret":
+        assert secret_of(path.stem) in content, f"{path} is not a key of the tests"
+        return content.replace(secret_of(path.stem), SECRET)
+    assert not re.search(rb"(?<![\w.])\\?/(home|opt|root|tmp|usr|work)\\?/", content), f"{path} names a directory"
+    # A worker's seed for noise.
+    return bytes(len(content)) if path.name == "secret" else content
+
+
+def unpack(file, kind, top):
+    """Restores the sample `kind` into `top / kind`."""
+    with tarfile.open(file) as archive:
+        for entry in archive:
+            if Path(entry.name).parts[0] != kind:
+                continue
+            path = top / entry.name
+            if entry.issym():
+                path.symlink_to(entry.linkname)
+            elif entry.isdir():
+                path.mkdir(entry.mode)
+            else:
+                if "comment" in entry.pax_headers:
+                    path = path.with_name(record_name(top / entry.pax_headers["comment"]))
+                content = archive.extractfile(entry).read().replace(TOP, os.fsencode(top))
+                path.write_bytes(content.replace(SECRET, secret_of(path.stem)))
+                path.chmod(entry.mode)

@@ -1,0 +1,183 @@
+"""What earlier releases have stored gives what it gave then, and their runs continue.
+
+If a change breaks these tests, repair the change. Never replace a sample.
+"""
+
+import json
+import re
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+from archive import SAMPLES, SECRET, unpack
+from make import NODES, SITE_RUN
+from user import User
+
+import byzsgd
+
+RELEASES = sorted(SAMPLES.glob("*.tar.xz"))
+
+
+@pytest.fixture(params=RELEASES, ids=lambda file: file.name.split(".")[0])
+def open_sample(request, tmp_path):
+    def open_sample(kind):
+        unpack(request.param, kind, tmp_path)
+        return User(tmp_path / kind, Path(sys.executable).with_name("byzsgd"))
+
+    return open_sample
+
+
+def numbers(file):
+    content = file.read_bytes()
+    return content[8 + int.from_bytes(content[:8], "little") :]
+
+
+def assert_reads_as_before(user, run="run"):
+    def progress(status):
+        return status["state"], status["step"], [(node["id"], node["state"], node["step"]) for node in status["nodes"]]
+
+    assert progress(json.loads(user.run(f"status {run} --json"))) == progress(user.json("expected/status.json"))
+    assert_reports_as_before(user, run)
+    user.run(f"export {run} model.safetensors")
+    assert numbers(user.home / "model.safetensors") == numbers(user.home / "expected/model.safetensors")
+
+
+def assert_reports_as_before(user, run):
+    user.run(f"report {run} --format csv --output curves.csv")
+    assert set(user.read("curves.csv").splitlines()) >= set(user.read("expected/curves.csv").splitlines())
+
+
+def assert_is_certified_as_before(user, topology):
+    """Checks the release's own export, and the new one."""
+    expected = user.json("expected/verdict.json")
+    for model in "expected/model.safetensors", "model.safetensors":
+        verdict = json.loads(user.run(f"verify {model} {topology} --json"))
+        for field in "outcome", "model_hash", "topology_digest", "signed_by", "terms":
+            assert verdict.get(field) == expected.get(field)
+
+
+def assert_has_continued(user, steps, run="run"):
+    summary = user.json(f"{run}/summary.json")
+    assert (summary["outcome"], summary["steps"], summary["lost"]) == ("completed", steps, [])
+    metrics = "".join(file.read_text() for file in (user.home / run).glob("nodes/server-*/metrics.jsonl"))
+    assert re.search(r'"resumed":[1-9]', metrics)
+
+
+def test_a_launched_run(open_sample):
+    user = open_sample("launched")
+    assert_reads_as_before(user)
+    assert_is_certified_as_before(user, "run/topology.yaml")
+    user.run("export run best.safetensors --best")
+    assert numbers(user.home / "best.safetensors") == numbers(user.home / "expected/best.safetensors")
+    evaluations = [user.run(f"evaluate {model} --json") for model in ("run", "expected/model.safetensors job.yaml")]
+    assert {json.loads(text)["model_hash"] for text in evaluations} == {
+        user.json("expected/verdict.json")["model_hash"]
+    }
+    proof = min(user.home.glob("run/nodes/server-*/evidence-worker-2.json"))
+    user.run(f"verify {proof.relative_to(user.home)} run/topology.yaml")
+    user.run("simulate job.yaml --set initial_model=expected/model.safetensors --run-directory next")
+
+
+def test_training_further_keeps_the_result(open_sample):
+    user = open_sample("launched")
+    user.run("resume run --set training.steps=40 --set faults={}")
+    assert_has_continued(user, 40)
+    [result] = [path.relative_to(user.home) for path in user.home.glob("run/results/9-*")]
+    user.run(f"export {result} model.safetensors")
+    assert_is_certified_as_before(user, f"{result}/topology.yaml")
+
+
+def test_a_shared_archive(open_sample):
+    user = open_sample("launched")
+    with tarfile.open(user.home / "shared.tar") as archive:
+        archive.extractall(user.home / "received")
+    user.run("collect run/topology.yaml received --trusted --run-directory collected")
+    user.run("export collected model.safetensors")
+    assert_is_certified_as_before(user, "collected/topology.yaml")
+
+
+def test_a_simulated_run_with_failures(open_sample):
+    assert_reads_as_before(open_sample("simulated"))
+
+
+def test_an_interrupted_run(open_sample):
+    user = open_sample("interrupted")
+    assert_reads_as_before(user)
+    user.run("resume run")
+    assert_has_continued(user, 120)
+    user.run("export run model.safetensors")
+    user.run("verify model.safetensors run/topology.yaml")
+
+
+def test_nodes_that_were_started_by_hand(open_sample):
+    user = open_sample("by_hand")
+    user.run("collect job.yaml nodes --trusted --run-directory collected")
+    assert_reads_as_before(user, "collected")
+    assert_is_certified_as_before(user, "job.yaml")
+    user.run_nodes(NODES, "job.yaml --run-directory nodes --resume --set training.steps=12 --set run_id=longer")
+    user.run("collect job.yaml nodes --trusted --run-directory longer --set training.steps=12 --set run_id=longer")
+    assert_has_continued(user, 12, "longer")
+
+
+def test_a_site(open_sample):
+    user = open_sample("site")
+    assert_reads_as_before(user, SITE_RUN)
+    assert_is_certified_as_before(user, f"{SITE_RUN}/topology.yaml")
+    user.run("evaluate runs/study", at="hospital")
+    if (user.home / "study.proposal").exists():
+        user.run("accept accepted.proposal", at="hospital")
+        user.run("propose proposer/job.yaml longer.proposal --continue study.proposal --set training.steps=8")
+        user.accept("longer.proposal", "--launch")
+        assert_has_continued(user, 8, SITE_RUN)
+
+
+def test_an_interrupted_site(open_sample):
+    user = open_sample("interrupted_site")
+    assert_reads_as_before(user, SITE_RUN)
+    has_proposal = (user.home / "study.proposal").exists()
+    user.run("accept accepted.proposal --launch" if has_proposal else "resume runs/study", at="hospital")
+    assert_has_continued(user, 120, SITE_RUN)
+    user.run(f"export {SITE_RUN} model.safetensors")
+    user.run(f"verify model.safetensors {SITE_RUN}/topology.yaml")
+
+
+def test_the_state_of_an_optimizer(open_sample):
+    user = open_sample("optimizer")
+    assert_reads_as_before(user)
+    assert byzsgd.Run(user.home / "run").summary["steps"] == 3
+    user.run("resume run --code classifier.py --set training.steps=5")
+    assert_has_continued(user, 5)
+    assert not user.json("run/summary.json")["workers"][0].get("resets")
+
+
+def test_a_ledger(open_sample):
+    user = open_sample("private")
+    assert_reads_as_before(user)
+    amounts = re.compile(r"\d+\.\d+").findall
+    assert amounts(user.run("ledger records")) == amounts(user.read("expected/ledger.txt"))
+
+
+def test_a_private_run_spends_more(open_sample):
+    pytest.importorskip("torch.func", reason="private training needs PyTorch 2, as in the tier integrations")
+    user = open_sample("private")
+    user.environment["BYZSGD_LEDGER"] = "records"
+    spent = user.json("run/summary.json")["workers"][0]["epsilon"]
+    user.run("resume run --code classifier.py --set training.steps=5")
+    assert_has_continued(user, 5)
+    assert user.json("run/summary.json")["workers"][0]["epsilon"] > spent
+
+
+def test_a_sweep(open_sample):
+    user = open_sample("sweep")
+    assert_reports_as_before(user, "sweep")
+    rows = set(user.read("sweep/results.csv").splitlines())
+    user.run("sweep grid.yaml --directory sweep")
+    assert rows <= {row for file in user.home.glob("sweep/results*.csv") for row in file.read_text().splitlines()}
+
+
+@pytest.mark.parametrize("file", RELEASES, ids=lambda file: file.name)
+def test_samples_have_no_secret_key(file):
+    with tarfile.open(file) as archive:
+        keys = {archive.extractfile(entry).read() for entry in archive if entry.name.endswith(".secret")}
+    assert keys == {b"ed25519-secret-" + SECRET + b"\n"}
