@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: byzsgd-joint-run-b6c4fb4d-d72b9908
+  name: byzsgd-joint-run-b6c4fb4d-743a3e1d
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha}
 immutable: true
 data:
@@ -11,6 +11,7 @@ data:
 
     raise SystemExit('this must not run')
   topology.yaml: |
+    format: 4
     name: Joint_Run
     run_id: null
     seed: 1
@@ -181,7 +182,7 @@ spec:
       volumes:
       - name: topology
         configMap:
-          name: byzsgd-joint-run-b6c4fb4d-d72b9908
+          name: byzsgd-joint-run-b6c4fb4d-743a3e1d
           items:
           - {key: program..helper.py, path: program/helper.py}
           - {key: program..program.py, path: program/program.py}
@@ -288,7 +289,7 @@ spec:
       volumes:
       - name: topology
         configMap:
-          name: byzsgd-joint-run-b6c4fb4d-d72b9908
+          name: byzsgd-joint-run-b6c4fb4d-743a3e1d
           items:
           - {key: program..helper.py, path: program/helper.py}
           - {key: program..program.py, path: program/program.py}

@@ -11,6 +11,8 @@ SAMPLES = Path(__file__).parent / "samples"
 # These stand for the directory of the samples, and for the secret in a key's file.
 TOP = b"/TOP-OF-SAMPLES"
 SECRET = b"SECRET-OF-TESTS"
+# A launcher has its sockets in the same place on every machine.
+MACHINE_PATH = re.compile(rb"(?<![\w.])/(home|opt|root|tmp|usr|work)\\?/(?!byzsgd-sockets-)")
 
 
 def secret_of(node):
@@ -52,7 +54,7 @@ def without_secrets(path, top, private_paths):
     if path.suffix == ".secret":
         assert secret_of(path.stem) in content, f"{path} is not a key of the tests"
         return content.replace(secret_of(path.stem), SECRET)
-    assert not re.search(rb"(?<![\w.])\\?/(home|opt|root|tmp|usr|work)\\?/", content), f"{path} names a directory"
+    assert not MACHINE_PATH.search(content), f"{path} names a directory"
     # A worker's seed for noise.
     return bytes(len(content)) if path.name == "secret" else content
 

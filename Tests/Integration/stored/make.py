@@ -197,7 +197,7 @@ def main(maker, name, program):
         for kind in maker.KINDS:
             getattr(maker(top / kind, program, name), kind)()
         checkout = next(directory for directory in program.parents if (directory / "Package.swift").exists())
-        pack(top, SAMPLES / f"{name}.tar.xz", [sys.prefix, checkout, tempfile.gettempdir()])
+        pack(top, SAMPLES / f"{name}.tar.xz", [sys.prefix, checkout])
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ If a change breaks these tests, repair the change. Never replace a sample.
 
 import json
 import re
+import shutil
 import sys
 import tarfile
 from pathlib import Path
@@ -64,6 +65,14 @@ def assert_has_continued(user, steps, run="run"):
     assert re.search(r'"resumed":[1-9]', metrics)
 
 
+def export_kept_result(user, run):
+    """Exports the result from before `run` was trained further, and returns its directory."""
+    [result] = [path.relative_to(user.home) for path in user.home.glob(f"{run}/results/*")]
+    user.run(f"export {result} model.safetensors")
+    assert numbers(user.home / "model.safetensors") == numbers(user.home / "expected/model.safetensors")
+    return result
+
+
 def test_a_launched_run(open_sample):
     user = open_sample("launched")
     assert_reads_as_before(user)
@@ -77,15 +86,6 @@ def test_a_launched_run(open_sample):
     proof = min(user.home.glob("run/nodes/server-*/evidence-worker-2.json"))
     user.run(f"verify {proof.relative_to(user.home)} run/topology.yaml")
     user.run("simulate job.yaml --set initial_model=expected/model.safetensors --run-directory next")
-
-
-def test_training_further_keeps_the_result(open_sample):
-    user = open_sample("launched")
-    user.run("resume run --set training.steps=40 --set faults={}")
-    assert_has_continued(user, 40)
-    [result] = [path.relative_to(user.home) for path in user.home.glob("run/results/9-*")]
-    user.run(f"export {result} model.safetensors")
-    assert_is_certified_as_before(user, f"{result}/topology.yaml")
 
 
 def test_a_shared_archive(open_sample):
@@ -112,8 +112,9 @@ def test_an_interrupted_run(open_sample):
 
 def test_nodes_that_were_started_by_hand(open_sample):
     user = open_sample("by_hand")
-    user.run("collect job.yaml nodes --trusted --run-directory collected")
-    assert_reads_as_before(user, "collected")
+    shutil.rmtree(user.home / "run")
+    user.run("collect job.yaml nodes --trusted --run-directory run")
+    assert_reads_as_before(user)
     assert_is_certified_as_before(user, "job.yaml")
     user.run_nodes(NODES, "job.yaml --run-directory nodes --resume --set training.steps=12 --set run_id=longer")
     user.run("collect job.yaml nodes --trusted --run-directory longer --set training.steps=12 --set run_id=longer")
@@ -130,13 +131,15 @@ def test_a_site(open_sample):
         user.run("propose proposer/job.yaml longer.proposal --continue study.proposal --set training.steps=8")
         user.accept("longer.proposal", "--launch")
         assert_has_continued(user, 8, SITE_RUN)
+        assert_is_certified_as_before(user, f"{export_kept_result(user, SITE_RUN)}/topology.yaml")
 
 
 def test_an_interrupted_site(open_sample):
     user = open_sample("interrupted_site")
     assert_reads_as_before(user, SITE_RUN)
     has_proposal = (user.home / "study.proposal").exists()
-    user.run("accept accepted.proposal --launch" if has_proposal else "resume runs/study", at="hospital")
+    command = "accept accepted.proposal --launch" if has_proposal else "resume runs/study --code code/mean.py"
+    user.run(command, at="hospital")
     assert_has_continued(user, 120, SITE_RUN)
     user.run(f"export {SITE_RUN} model.safetensors")
     user.run(f"verify model.safetensors {SITE_RUN}/topology.yaml")
@@ -149,6 +152,7 @@ def test_the_state_of_an_optimizer(open_sample):
     user.run("resume run --code classifier.py --set training.steps=5")
     assert_has_continued(user, 5)
     assert not user.json("run/summary.json")["workers"][0].get("resets")
+    export_kept_result(user, "run")
 
 
 def test_a_ledger(open_sample):

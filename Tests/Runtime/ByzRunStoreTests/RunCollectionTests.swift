@@ -188,7 +188,7 @@ import Testing
     #expect(limit("checkpoint-3.safetensors") == 4 * (16 + 512) + 64 * 1024)
     #expect(limit("checkpoint-0.safetensors") != nil)
     for name in [
-      "", "checkpoint-4.safetensors", "checkpoint-.safetensors", "../summary.json", "topology.yaml", "Log.txt",
+      "", "checkpoint-4.safetensors", "checkpoint-.safetensors", "../summary.json", "hosts.json", "Log.txt",
     ] {
       #expect(limit(name) == nil, "\(name)")
     }

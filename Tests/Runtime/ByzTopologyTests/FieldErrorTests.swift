@@ -25,8 +25,8 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(
       1, "zebra: 1",
       """
-      zebra: unknown key; known keys: name, run_id, protocol, seed, model, data, initial_model, training, security, \
-      servers, workers, quorum, checkpoint, faults, launch, simulation
+      zebra: unknown key; known keys: format, name, run_id, protocol, seed, model, data, initial_model, training, \
+      security, servers, workers, quorum, checkpoint, faults, launch, simulation
       """
     ),
     Mistake(

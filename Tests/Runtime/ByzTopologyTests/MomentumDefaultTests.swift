@@ -56,7 +56,8 @@ import Testing
     let longer = try Examples.read(first.yaml, set: first.continuedFields + ["training.steps=300"])
     #expect(longer.training.momentum?.coefficient == 0.5)
     let other = try Topology(
-      yaml: Examples.analytic, file: "other.yaml", overriding: ["training={steps: 300}"],
+      yaml: Examples.analytic, file: "other.yaml",
+      overriding: ["training={steps: 300}", "servers.count=5", "workers.count=7"],
       assuming: first.keptFields)
     #expect(other.training.momentum?.coefficient == 0.5)
   }

@@ -123,14 +123,14 @@ import Testing
       "fast",
       """
       : must be a mapping with the keys delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, slow_links, \
-      worker_gradient_ms, cuts, restarts, outages, leaves, adversary, not 'fast'
+      worker_gradient_ms, cuts, restarts, outages, leaves, full_disks_ms, adversary, not 'fast'
       """
     ),
     (
       "{zebra: 1}",
       """
       .zebra: unknown key; known keys: delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, slow_links, \
-      worker_gradient_ms, cuts, restarts, outages, leaves, adversary
+      worker_gradient_ms, cuts, restarts, outages, leaves, full_disks_ms, adversary
       """
     ),
     ("{gradients_ms: 1}", ".gradients_ms: unknown key; did you mean 'gradient_ms'?"),

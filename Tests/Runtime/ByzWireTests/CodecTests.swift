@@ -171,7 +171,7 @@ import Testing
     #expect([1, 16, 17, 79_510].map { WireFormat.maxFrameBytes(dimension: $0) } == [392, 392, 392, 318_040])
     #expect(WireFormat.headerLength == 64)
     #expect(WireFormat.digestLength == 32)
-    #expect(WireFormat.version == 16)
+    #expect(WireFormat.version == 17)
   }
 
   @Test(arguments: 0..<7) func noPeerCanClaimAnIDInAGap(index: Int) {

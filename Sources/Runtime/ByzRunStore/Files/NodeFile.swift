@@ -55,7 +55,7 @@ package struct NodeFile: Sendable {
     4 * $0.modelBytes + 1 << 16
   }
   /// Empty, so that it can be renamed on a full disk. It names the newest checkpoint that a quorum of servers has.
-  static let commonStep = NodeFile(name: "common-*", audience: .partners) { _ in 0 }
+  static let commonStep = NodeFile(name: "common-*") { _ in 0 }
   /// One of a server's `BestModels`.
   package static let best = NodeFile(name: "best-*.safetensors", isLarge: true, audience: .partners) {
     $0.modelBytes + 1 << 16
@@ -80,7 +80,7 @@ package struct NodeFile: Sendable {
   /// The terms that a site's node runs. A certificate needs them.
   package static let terms = NodeFile(name: "terms.txt", audience: .partners) { _ in 16 << 20 }
   /// The complete topology of a node that was started without a launcher.
-  static let topology = NodeFile(name: "topology.yaml", audience: .owner) { _ in Topology.maxBytes }
+  static let topology = NodeFile(name: "topology.yaml") { _ in Topology.maxBytes }
   /// A `NodeExit`, written by the process that watches the node.
   package static let exitStatus = NodeFile(name: "exit-status", audience: .owner) { _ in NodeExit.maxBytes }
   package static let evidence = NodeFile(name: "evidence-*.json", audience: .partners) { _ in EvidenceFile.maxBytes }
@@ -149,8 +149,8 @@ extension NodeFile {
     func steps(of file: NodeFile) -> [Int] { known.filter { $0.file.name == file.name }.map(\.step).sorted() }
     let every = topology.settings.checkpointEvery
     let kept = [
-      checkpoint.name: Checkpoint.kept(
-        of: steps(of: checkpoint), savedEvery: every, common: steps(of: commonStep).last),
+      // The oldest one may be the last that a quorum has.
+      checkpoint.name: Checkpoint.kept(of: steps(of: checkpoint), savedEvery: every, common: 0),
       best.name: Set(steps(of: best).suffix(topology.settings.keptBestModels)),
     ]
     return all.flatMap { file in
