@@ -41,7 +41,11 @@ extension Simulation {
     hasLostServerToDisk = true
     try end(node, .crashed)
     lose(node)
+    if missingServers > configuration.quorums.servers.byzantine { agreement = nil }
   }
+
+  /// The number of servers that are faulty or lost.
+  var missingServers: Int { (0..<roster.servers).count { !isHonest[$0] || topology.countsAsFaulty(roster.id($0)) } }
 
   func listsDisk(_ node: Int) -> Bool { roster.isServer(node) && !topology.schedule.fullDisks.isEmpty }
 

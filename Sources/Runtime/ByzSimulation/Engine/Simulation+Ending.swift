@@ -65,8 +65,7 @@ extension Simulation {
       return hadItsChance ? nil : .lateReturn
     }
     if mayStall { return .workersLeft }
-    let missing = (0..<roster.servers).count { !isHonest[$0] || topology.countsAsFaulty(roster.id($0)) }
-    if hasLostServerToDisk, missing > configuration.quorums.servers.byzantine { return .fullDisks }
+    if hasLostServerToDisk, missingServers > configuration.quorums.servers.byzantine { return .fullDisks }
     let workers = configuration.quorums.workers
     if workers.awaitsAll, configuration.quorums.workerIDs.contains(where: topology.countsAsFaulty) {
       return .awaitedWorker
