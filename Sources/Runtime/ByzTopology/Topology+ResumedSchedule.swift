@@ -32,6 +32,11 @@ extension Topology {
       .filter { !(free + ofProgram).contains(where: $0.hasPrefix) }
   }
 
+  /// The `keptFields` and the format that `other` needs to equal this topology.
+  package func assignments(beyond other: Topology) -> [String] {
+    (keptFields + ["format=\(format)"]).filter { !(other.keptFields + ["format=\(other.format)"]).contains($0) }
+  }
+
   /// Says what the learning rate does if the run continues with `next`; nil if its schedule stays the same.
   ///
   /// - Parameter step: the number of steps that the run has completed; nil if that is unknown.

@@ -52,6 +52,13 @@ import Testing
     let report = ["report", first, "--format", "json", "--output", summary]
     try expectRefusal(report, keeping: summary, because: "belongs to the files of a run")
 
+    let archive = temporary["shared.tar"]
+    try Running(["collect", first, "--pack", archive]).succeed()
+    let packed = FileManager.default.contents(atPath: archive)
+    let limited = ["-c", "ulimit -f 4; exec \"$@\"", "sh", Program.path, "collect", first, "--pack", archive]
+    #expect(try Running(limited, program: "/bin/sh").wait().status != 0)
+    #expect(FileManager.default.contents(atPath: archive) == packed)
+
     let second = temporary["second"]
     try Running(simulate + [second, "--set", "initial_model=\(model)"]).succeed()
     try FileManager.default.createSymbolicLink(atPath: temporary["link"], withDestinationPath: first)

@@ -95,7 +95,7 @@ import Testing
     let resumed = try #require(try resumedStep(of: "server-0"))
     #expect((common - 40...common + 20).contains(resumed), "\(resumed), \(common)")
     #expect(files.log(of: "server-1").contains("it is damaged: its elements do not have the checksum"))
-    #expect(files.log(of: "server-2").contains("found checkpoints of steps 0\n"))
+    #expect(files.log(of: "server-2").contains("no checkpoint found"))
   }
 
   /// An interrupted run continues from its last step, and a completed run can get more steps.
@@ -132,6 +132,15 @@ import Testing
       #expect(refused.status == 64 && refused.errors.contains(reason), "\(refused)")
     }
     #expect(try files.summary().steps == reached + 200)
+  }
+
+  @Test func aLostSummaryCostsNoSteps() throws {
+    #expect(try launch(steps: 30).wait().status == 0)
+    let digest = try files.summary().topologyDigest
+    unlink("\(files.path)/summary.json")
+    let result = try resume()
+    #expect(result.status == 0 && result.errors.contains("the run has completed its 30 steps"), "\(result)")
+    #expect(try files.summary().topologyDigest == digest)
   }
 
   @Test func aRunWithoutItsCheckpointsBeginsAnewOnlyOnRequest() throws {

@@ -66,10 +66,10 @@ import Testing
   @Test func aServerThatHasLostItsFilesDoesNotOfferTheStart() throws {
     let topology = try topology(steps: 100)
     try directory.makeDirectory(of: .server(0))
-    directory.markCommonStep(60, of: .server(0), in: topology)
+    directory.markCommonStep(10, of: .server(0), in: topology)
     let checkpoints = try directory.checkpoints(of: .server(0), in: topology)
     #expect(checkpoints.found.isEmpty)
-    #expect(checkpoints.problems == ["\(directory.checkpoint(of: .server(0), step: 60)) is missing"])
+    #expect(checkpoints.problems == ["\(directory.checkpoint(of: .server(0), step: 10)) is missing"])
   }
 
   @Test func aNodeCannotResumeWithFewerStepsThanItHasSaved() throws {

@@ -71,6 +71,49 @@ import Testing
     #expect(try directory.lastModel(in: topology).step == 2)
   }
 
+  @Test func theServersMetricsShowTheLastStep() throws {
+    for server in topology.quorums.serverIDs {
+      unlink(directory.checkpoint(of: server, step: 3))
+      try run.append(#"{"seconds":1,"step":3}"# + "\n", to: directory.metrics(of: server))
+    }
+    try directory.write(finalModel: Self.model(3), of: .worker(1), in: topology)
+    let failure = #expect(throws: RunDirectoryFailure.self) {
+      try directory.namingOtherModels(in: topology) { try directory.lastModel(in: topology) }
+    }
+    #expect(failure?.description.contains("--step 2\n") == true)
+    #expect(failure?.description.hasSuffix("--node worker-1") == true)
+  }
+
+  @Test func aPlantedFileDoesNotHideTheModelOfAStoppedRun() throws {
+    let longer = topology.with { $0.training.steps = 9 }
+    for server in 0..<2 { unlink(file(server)) }
+    damage(2..<3)
+    try directory.write(Checkpoint(step: 3, model: Self.model(4)), of: .server(3), in: topology)
+    #expect(try directory.lastModel(in: longer).step == 2)
+  }
+
+  @Test func oneServerCannotInventAResult() throws {
+    for server in 0..<4 { unlink(file(server)) }
+    #expect(try directory.keepResult(of: topology) == nil)
+  }
+
+  @Test func oneNodeCannotChooseTheOmittedFields() throws {
+    let other = topology.with { $0.seed += 1 }
+    for node in topology.quorums.nodeIDs.dropFirst(2) { try directory.write(topology, of: node, isResumed: false) }
+    try directory.write(other, of: .server(0), isResumed: false)
+    try run.append("format: 99\n", to: directory.path(of: .topology, .server(1)))
+    #expect(other.keptFields != topology.keptFields)
+    #expect(RunDirectory.keptFieldsOfNodes(in: [directory]) == topology.keptFields)
+  }
+
+  @Test func aCopyThatCannotBeWrittenIsOnlyNamed() throws {
+    try sign()
+    for server in 0..<4 { unlink(file(server)) }
+    mkdir(file(0), 0o700)
+    let notes = try directory.repairResult(of: topology, isSimulated: false)
+    #expect(notes.map { $0.contains("cannot be repaired") } == [true, false, false, false])
+  }
+
   @Test func damagedCopiesAreWrittenAgain() throws {
     try sign()
     damage(0..<4)
@@ -91,10 +134,11 @@ import Testing
   @Test func aKeptResultOutlastsTheNodesFiles() throws {
     try sign()
     let kept = RunDirectory(path: try #require(try directory.keepResult(of: topology)))
+    #expect(try directory.keepResult(of: topology) == kept.path)
     for server in topology.quorums.serverIDs {
       try directory.write(Checkpoint(step: 3, model: Self.model(9)), of: server, in: topology)
     }
-    #expect(try directory.keepResult(of: topology) == kept.path)
+    #expect(try directory.keepResult(of: topology) == "\(kept.path)-2")
     let model = try kept.lastModel(in: topology)
     #expect(model.parameters == Self.model(3))
     #expect(kept.isCertified(model.parameters, in: topology))

@@ -85,6 +85,14 @@ import Testing
     #expect(throws: RunDirectoryFailure.self) { try exported() }
   }
 
+  @Test func aSiteVotesOnTheTopologyOnlyForItsOwnNodes() throws {
+    let other = topology.with { $0.seed += 1 }
+    try write(topology.quorums.nodeIDs, at: "hostile", in: other)
+    let sources = ["hostile", "honest"].map { RunCollection.Source(path: root[$0], site: $0) }
+    #expect(RunCollection.haveRun(topology, in: sources))
+    #expect(!RunCollection.haveRun(other, in: sources))
+  }
+
   @Test func anEmptyArchiveIsSkipped() throws {
     try write(victims, at: "honest")
     try FileManager.default.removeItem(atPath: root["hostile/nodes"])

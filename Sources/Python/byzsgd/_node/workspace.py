@@ -143,7 +143,8 @@ def mirror(links: dict[Path, Path], working: Path, max_megabytes: int) -> None:
         elif (size := size + source.stat().st_size) > max_megabytes * 1e6:
             raise OSError(
                 "bubblewrap cannot protect the data on this host, so each worker gets a copy, which exceeds "
-                f"launch.max_megabytes ({max_megabytes}) in {source.parent}: make the data read-only"
+                f"launch.max_megabytes ({max_megabytes}) in {source.parent}: make the data read-only, "
+                "with chmod -R a-w or, for root, with a read-only mount"
             )
         elif not (path.is_file() and filecmp.cmp(source, path)):
             set_aside(path)

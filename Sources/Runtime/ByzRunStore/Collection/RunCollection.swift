@@ -23,6 +23,14 @@ package final class RunCollection {
     }
   }
 
+  /// Whether most nodes in `sources` have run `topology`. A site speaks only for its own nodes.
+  package static func haveRun(_ topology: Topology, in sources: [Source]) -> Bool {
+    RunDirectory.haveRun(topology) { node in
+      sources.filter { (try? topology.nodes(ofSite: $0.site))?.contains(node) == true }
+        .map { RunDirectory(path: $0.path) }
+    }
+  }
+
   private let topology: Topology
   private let directory: RunDirectory
   private let display: Display

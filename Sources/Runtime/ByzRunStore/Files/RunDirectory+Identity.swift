@@ -10,7 +10,7 @@ extension RunDirectory {
     read(topology, atMost: Topology.maxBytes)?.starts(with: "format: \(Topology.formatVersion)\n".utf8) == false
   }
 
-  /// The topology with which `node` was last started without a launcher; nil if it has stored none.
+  /// The topology with which `node` began its run without a launcher; nil if it has stored none.
   package func ownTopology(of node: NodeID) throws -> Topology? {
     let file = path(of: .topology, node)
     guard access(file, F_OK) == 0 else { return nil }
@@ -18,26 +18,27 @@ extension RunDirectory {
     return try Topology(yaml: text, file: file)
   }
 
-  /// The `keptFields` of the first node here that has stored a topology. Use them only for the user's own directory.
-  package func keptFieldsOfNodes() throws -> [String] {
-    for node in presentNodes.sorted() {
-      if let topology = try ownTopology(of: node) { return topology.keptFields }
+  /// The `keptFields` that most nodes in `directories` have stored. Use them only for the user's own directories.
+  package static func keptFieldsOfNodes(in directories: [RunDirectory]) -> [String] {
+    let votes = directories.flatMap { directory in
+      directory.presentNodes.map { (try? directory.ownTopology(of: $0))?.keptFields ?? [] }
     }
-    return []
+    return votes.first { fields in 2 * votes.count { $0 == fields } > votes.count } ?? []
   }
 
-  /// Stores the topology of `node`. An unchanged one needs no room on the disk.
-  package func write(_ topology: Topology, of node: NodeID) throws {
+  /// Stores the topology with which `node` begins a run. A resumed node keeps the first, so that no mistake sticks.
+  package func write(_ topology: Topology, of node: NodeID, isResumed: Bool) throws {
     let file = path(of: .topology, node)
-    let data = Data(topology.yaml.utf8)
-    if read(file, atMost: Topology.maxBytes) != data { try replaceFile(at: file, with: data) }
+    if !isResumed || access(file, F_OK) != 0 { try replaceFile(at: file, with: Data(topology.yaml.utf8)) }
   }
 
-  /// Whether most nodes that have a summary in `directories` have run with the digest and the terms of `topology`.
-  package static func haveRun(_ topology: Topology, in directories: [RunDirectory]) -> Bool {
+  /// Whether most nodes that have a summary have run with the digest and the terms of `topology`.
+  ///
+  /// - Parameter directories: those that may speak for a node.
+  package static func haveRun(_ topology: Topology, in directories: (NodeID) -> [RunDirectory]) -> Bool {
     let digest = topology.digestText
     let votes = topology.quorums.nodeIDs.compactMap { node in
-      directories.lazy.compactMap { directory in
+      directories(node).lazy.compactMap { directory in
         directory.uncheckedSummary(of: node, in: topology).map {
           $0.topologyDigest == digest && directory.hasTerms(of: topology, at: node)
         }

@@ -244,7 +244,7 @@ extension RunDirectory {
       yaml: text, file: topology, overriding: assignments, faults: faults, assuming: EarlierReleases.unmarked)
     guard !text.hasPrefix("format:") else { return stored }
     let first = stored.with { $0.hasFirstFormat = true }
-    return first.termLines != stored.termLines && Self.haveRun(first, in: [self]) ? first : stored
+    return first.termLines != stored.termLines && Self.haveRun(first, in: { _ in [self] }) ? first : stored
   }
 }
 

@@ -86,18 +86,22 @@ extension RunDirectory {
     var problems: [String] = []
     let common = commonStep(of: node, in: topology) ?? 0
     if common > 0, !steps.contains(common) { problems.append("\(checkpoint(of: node, step: common)) is missing") }
-    do {
-      let saved = steps + (common > 0 ? [common] : [])
-      if let initial = try InitialModel(of: topology).checkpoint(of: node, besides: saved) { found.append(initial) }
-    } catch  where topology.initialModel != nil {
-      problems.append("\(error)")
-    }
     for step in steps {
       do {
         found.append(try readCheckpoint(of: node, step: step, in: topology))
       } catch {
         problems.append("\(error)")
       }
+    }
+    // A server that has lost what it had saved does not propose to begin anew.
+    let saved = steps + (common > 0 ? [common] : [])
+    if found.isEmpty, saved.contains(where: { $0 > 1 }) { return ([], problems) }
+    do {
+      if let initial = try InitialModel(of: topology).checkpoint(of: node, besides: saved) {
+        found.insert(initial, at: 0)
+      }
+    } catch  where topology.initialModel != nil {
+      problems.append("\(error)")
     }
     return (found, problems)
   }

@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import ByzSystem
 import ByzText
 import ByzTopology
 
@@ -22,7 +23,8 @@ extension RunDirectory {
     let files = modelFiles([.checkpoint], in: topology)
     let shown = shownStep(by: files, in: topology)
     guard shown > median?.step ?? 0 else { return try usual.get() }
-    let isIncomplete = shown < topology.training.steps && files[shown, default: []].count < topology.modelsNeeded
+    let ofHonestServers = files[shown, default: []].count - topology.quorums.servers.byzantine
+    let isIncomplete = shown < topology.training.steps && ofHonestServers < topology.modelsNeeded
     if let median, isIncomplete, isRunning || shown - median.step <= topology.settings.retainedSteps { return median }
     do { return try model(ofStep: shown, in: topology) } catch {
       throw try Self.refusal(toFallFrom: shown, to: usual.get().step, because: ["\(error)"])
@@ -47,20 +49,36 @@ extension RunDirectory {
     return model
   }
 
+  /// Calls `find`. If that finds no model, its error also says which other ones this directory has.
+  package func namingOtherModels<Model>(in topology: Topology, _ find: () throws -> Model) throws -> Model {
+    do { return try find() } catch let failure as RunDirectoryFailure {
+      var lines = [failure.description]
+      if let worker = topology.quorums.workerIDs.first(where: { hasFinalModel(of: $0, in: topology) }) {
+        lines.append("\(worker) has a final model; if you trust that node, take it with --node \(worker)")
+      }
+      let kept = UntrustedDirectory.names(at: results, beneath: root).sorted().map { $0.shown() }
+      if !kept.isEmpty {
+        lines.append("earlier results are run directories in \(Self.shown(results)): \(shortList(kept))")
+      }
+      throw RunDirectoryFailure(description: lines.joined(separator: "\n"))
+    }
+  }
+
   static func refusal(toFallFrom shown: Int, to step: Int, because problems: [String]) -> RunDirectoryFailure {
     let advice =
-      "the run has reached step \(shown), but its newest usable model is that of step \(step). Resume the run to "
-      + "repeat those steps, or take that model with --step \(step)"
+      "the run has reached step \(shown), but its newest usable model is that of step \(step). "
+      + "\(executableName) resume repeats the steps between them; export and evaluate take that model "
+      + "with --step \(step)"
     return RunDirectoryFailure(description: (problems + [advice]).joined(separator: "\n"))
   }
 
-  /// The newest step of which f + 1 servers have a file. For the last step, a summary or a signature counts, too.
+  /// The newest step of which f + 1 servers have a file. For the last step, their records and signatures count, too.
   private func shownStep(by files: ModelFiles, in topology: Topology) -> Int {
     let last = topology.training.steps
     let signers = Set(presentNodes.flatMap { finalSignatures(of: $0, in: topology) }.map(\.statement.author))
     let finished = topology.quorums.serverIDs.filter { server in
       signers.contains(server) || files[last]?.contains { $0.server == server } == true
-        || readSummary(of: server, in: topology)?.step == last
+        || nodeOutcome(of: server, in: topology).hasMadeAllSteps
     }
     let byzantine = topology.quorums.servers.byzantine
     return finished.count > byzantine ? last : files.filter { $0.value.count > byzantine }.keys.max() ?? 0

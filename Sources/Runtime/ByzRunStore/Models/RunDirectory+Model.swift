@@ -65,10 +65,10 @@ extension RunDirectory {
   package func medianModel(in topology: Topology) throws -> MedianModel {
     let files = modelFiles([.checkpoint], in: topology)
     let every = topology.settings.checkpointEvery
-    let hasCompleted = files.isEmpty && readSummary()?.outcome == .completed
+    let lostStep = files.isEmpty ? savedStep(in: topology) : 0
     let lack =
-      if hasCompleted {
-        "\(path) has completed, but its models are not here; a sweep keeps them only with --keep"
+      if lostStep > 0 {
+        "\(path) has reached step \(lostStep), but its checkpoints are missing; a sweep keeps them only with --keep"
       } else if files.isEmpty {
         "\(path) has no model yet: servers save one \(every > 0 ? "after step \(every)" : "at the end") "
           + "(checkpoint.every: \(every)), and when they are stopped"
@@ -88,7 +88,7 @@ extension RunDirectory {
       problems.append(
         "a file of \(server) was rejected: \(String(decoding: reason, as: UTF8.self).sanitized(atMost: 1_000))")
     }
-    if !hasCompleted, files.keys.allSatisfy({ $0 == 0 }), !topology.quorums.serverIDs.contains(where: hasCompletedStep)
+    if lostStep == 0, files.keys.allSatisfy({ $0 == 0 }), !topology.quorums.serverIDs.contains(where: hasCompletedStep)
     {
       problems.append("according to the files here, no server has completed a step")
     }

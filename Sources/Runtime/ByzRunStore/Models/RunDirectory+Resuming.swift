@@ -6,11 +6,19 @@ import Foundation
 
 /// What is saved, repaired and checked before the nodes of a run start again.
 extension RunDirectory {
+  /// The directory of the kept results.
+  var results: String { "\(path)/results" }
+
   /// Links the result of `topology` into a run directory of its own, which no node changes.
   ///
-  /// - Returns: that directory; nil if no node has a final model.
+  /// - Returns: that directory; nil if there is no final model, or only attackers may have one.
   package func keepResult(of topology: Topology) throws -> String? {
-    guard presentNodes.contains(where: { hasFinalModel(of: $0, in: topology) }) else { return nil }
+    let holders = presentNodes.filter { hasFinalModel(of: $0, in: topology) }
+    guard
+      holders.count(where: { $0.role == .server }) > topology.quorums.servers.byzantine
+        || holders.count(where: { $0.role == .worker }) > topology.quorums.workers.byzantine
+        || !holders.isEmpty && (site != nil || hasCertificate(in: topology))
+    else { return nil }
     let files = ["topology.yaml", "summary.json", "site"]
     return try keep(files, and: presentNodes, step: topology.training.steps, digest: topology.digestText)
   }
@@ -20,18 +28,28 @@ extension RunDirectory {
     guard let summary = uncheckedSummary(of: node, in: topology), summary.outcome == .completed,
       !isResumed || summary.topologyDigest != topology.digestText
     else { return nil }
-    return try keep([], and: [node], step: summary.step, digest: summary.topologyDigest)
+    return try RunDirectory(path: Self.absolute(path))
+      .keep([], and: [node], step: summary.step, digest: summary.topologyDigest)
   }
 
   private func keep(_ files: [String], and nodes: [NodeID], step: Int, digest: String) throws -> String {
-    let result = "\(path)/results/\(step)-\(digest.filter(\.isHexDigit).prefix(8))"
     let kinds: [NodeFile] = [.checkpoint, .finalModel, .topology, .terms, .signatures, .summary]
     let ofNodes = nodes.flatMap { node in
       let state = UntrustedDirectory.names(at: programState(of: node), beneath: root).filter { $0 == "final-\(step)" }
       return (kinds.map { $0.name(at: step) } + state.map { "\(NodeFile.programState.name)/\($0)" })
         .map { "nodes/\(node)/\($0)" }
     }
-    for file in files + ofNodes where (try? open("\(path)/\(file)")) != nil {
+    let present = (files + ofNodes).filter { (try? open("\(path)/\($0)")) != nil }
+    // A run that has repeated its last steps has a second result of the same step and digest.
+    let first = "\(results)/\(step)-\(digest.filter(\.isHexDigit).prefix(8))"
+    let result =
+      (1...).lazy.map { $0 == 1 ? first : "\(first)-\($0)" }.first { result in
+        present.allSatisfy { file in
+          !file.hasSuffix(".safetensors") || access("\(result)/\(file)", F_OK) != 0
+            || FileManager.default.contentsEqual(atPath: "\(path)/\(file)", andPath: "\(result)/\(file)")
+        }
+      } ?? first
+    for file in present {
       let target = "\(result)/\(file)"
       for parent in sequence(first: target, next: parentDirectory).prefix(6) where parent.count > path.count {
         try refuseLink(at: parent)
@@ -47,7 +65,7 @@ extension RunDirectory {
 
   /// Writes the final model again where its file is damaged, and where it is missing if too few servers have it.
   ///
-  /// - Returns: what was wrong.
+  /// - Returns: what was wrong, and whether it is repaired.
   /// - Throws: if the final model or its certificate is lost, so that only training can restore them.
   package func repairResult(of topology: Topology, isSimulated: Bool) throws -> [String] {
     let last = topology.training.steps
@@ -64,11 +82,15 @@ extension RunDirectory {
     let repaired = unusable.filter { node, _ in
       hasFinalModel(of: node, in: topology) || node.role == .server && site == nil && holders < topology.modelsNeeded
     }
-    for (node, _) in repaired {
-      try makeDirectory(of: node)
-      try write(Checkpoint(step: last, model: parameters), of: node, in: topology)
+    return repaired.map { node, problem in
+      do {
+        try makeDirectory(of: node)
+        try write(Checkpoint(step: last, model: parameters), of: node, in: topology)
+        return "repaired from the other nodes' files: \(problem)"
+      } catch {
+        return "warning: \(problem); it cannot be repaired: \(error)"
+      }
     }
-    return repaired.map(\.problem)
   }
 
   /// The newest step below `end` from which the servers of `topology` can continue, and what is wrong with later files.

@@ -75,12 +75,11 @@ struct CollectCommand: Command {
 
   /// The user's topology, in which omitted fields have the values with which the nodes ran.
   private func readTopology() throws -> Topology {
-    let paths = directories.map { isDirectory($0) ? $0 : String($0.drop { $0 != "=" }.dropFirst()) }
-    let runs = paths.map { RunDirectory(path: $0) }
     // A partner must not choose any value, such as a bound. It can only vote on which release's defaults apply.
-    let own = trusted ? runs.filter { directories.contains($0.path) } : []
-    let kept = try checkingUsage { try own.map { try $0.keptFieldsOfNodes() }.first { !$0.isEmpty } }
-    return try options.readDescribed(assuming: kept ?? []) { RunDirectory.haveRun($0, in: runs) }
+    let own = trusted ? directories.filter(isDirectory).map { RunDirectory(path: $0) } : []
+    return try options.readDescribed(assuming: RunDirectory.keptFieldsOfNodes(in: own)) { topology in
+      RunCollection.haveRun(topology, in: directories.compactMap { try? source($0, in: topology) })
+    }
   }
 
   private func archive(_ run: String, to file: String) throws -> Int32 {
@@ -91,13 +90,17 @@ struct CollectCommand: Command {
     let files = directory.shareableFiles
     try require(!files.isEmpty, "\(run) has no files of nodes; name a run directory")
     let target = RunDirectory.absolute(file)
-    let flags = ["--create", "--auto-compress", "--owner=0", "--group=0", "--file=\(target)"]
+    try OutputFile(path: file).check()
+    // The end of its name decides the compression.
+    let new = "\(parentDirectory(of: target))/.new-\(target.pathNames.last ?? "")"
+    defer { unlink(new) }
+    let flags = ["--create", "--auto-compress", "--owner=0", "--group=0", "--file=\(new)"]
     let tar = try ChildProcess.run(["tar"] + flags + ["--directory=\(directory.path)"] + files)
     // Status 1 says that a running node has changed a file.
     guard [.exited(0), .exited(1)].contains(tar.exitReason) else {
-      unlink(target)
       throw Failure(description: "cannot write \(file): \(tar.errors)")
     }
+    guard rename(new, target) == 0 else { throw WriteFailure(path: file, Errno.last) }
     return try finish(printing: "\(file): \(files.count) files, without logs, validations or the program's files\n")
   }
 

@@ -170,9 +170,13 @@ struct NodeCommand: Command {
     else { return try read(assuming: []) }
     if let own = try checkingUsage({ try directory.ownTopology(of: node) }) {
       // The terms of a site decide alone. A new proposal may have dropped an optional field.
-      return try keys.isOfSite
-        ? read(assuming: []) { $0.termLines == own.termLines }
-        : read(assuming: own.keptFields + ["format=\(own.format)"])
+      if keys.isOfSite { return try read(assuming: []) { $0.termLines == own.termLines } }
+      let continued = try read(assuming: own.keptFields + ["format=\(own.format)"])
+      if let fresh = try? read(assuming: []).0, fresh.digest != continued.0.digest, !quiet {
+        let options = continued.0.assignments(beyond: fresh).map { "--set \($0.shellQuoted)" }.joined(separator: " ")
+        note("omitted fields keep the values with which the run began; a node without its files needs \(options)")
+      }
+      return continued
     }
     let signed = (signingRecords.map { KeyDirectory(path: $0) } ?? keys).signingRecords(of: id)
     return try read(assuming: EarlierReleases.assumptionsOfUnmarkedNodes) { topology in
@@ -194,7 +198,7 @@ struct NodeCommand: Command {
     if launcher.launchedBy == nil {
       let kept = try directory.keepResult(of: node, before: topology, isResumed: resume)
       if let kept, !quiet { note("the result so far is kept in \(RunDirectory.shown(kept))") }
-      try directory.write(topology, of: node)
+      try directory.write(topology, of: node, isResumed: resume)
     }
     directory.recordStart(of: node)
     try record(plan.terms, of: node, in: directory, plan.keys)

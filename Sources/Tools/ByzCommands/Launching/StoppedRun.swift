@@ -86,11 +86,17 @@ struct StoppedRun {
   }
 
   private func readSummary() throws -> RunSummary? {
-    do { return try directory.findSummary() } catch {
+    do { if let summary = try directory.findSummary() { return summary } } catch {
       throw UsageFailure(
-        description: "cannot read \(RunDirectory.shown(directory.summary)): \(error). Move it away; the run then "
-          + "continues from its checkpoints, and writes a new one")
+        description: "cannot read \(RunDirectory.shown(directory.summary)): \(error). Move it away, and repeat this "
+          + "command, which then writes a new one")
     }
+    // A run that has its final model must not repeat steps for want of a summary.
+    let isOver = !directory.presentNodes.contains { directory.lock(of: $0).isHeld }
+    guard isOver, record == nil, directory.site == nil,
+      (try? directory.lastModel(in: topology))?.step == topology.training.steps
+    else { return nil }
+    return try directory.summarize(topology)
   }
 
   /// Returns false if the last steps must be repeated.
@@ -99,14 +105,14 @@ struct StoppedRun {
   private func repairResult(isSimulated: Bool, isFinal: Bool) throws -> Bool {
     do {
       for problem in try directory.repairResult(of: topology, isSimulated: isSimulated) {
-        note("repaired from the other nodes' files: \(problem.sanitized(atMost: 1_000))")
+        note(problem.sanitized(atMost: 1_000))
       }
       return true
     } catch let failure as RunDirectoryFailure {
       try require(
         directory.site == nil || !isFinal,
         "\(failure)\nAsk a partner for the exported model, and check it with \(executableName) verify")
-      note("\(failure)\nthe last steps are repeated now")
+      note("\(failure)\nthe last steps must be repeated")
       return false
     }
   }
@@ -120,6 +126,10 @@ struct StoppedRun {
     for problem in problems { note("warning: \(problem.sanitized(atMost: 1_000))") }
     if step > 0 { return }
     let saved = directory.savedStep(in: topology)
+    try require(
+      saved <= 1 || (try? directory.lastModel(in: topology))?.step != wanted.training.steps,
+      "the run has its final model, which \(executableName) export reads, but no earlier checkpoint from which to "
+        + "repeat its last steps. Ask for more steps with --set training.steps=..., or begin again with --from-start")
     // A run that has made one step loses nothing else.
     try require(
       saved <= 1,

@@ -43,7 +43,7 @@ struct ModelChoice: ParsableArguments {
       try require(!best || step == nil, "--best chooses the step itself; leave out one of --best and --step")
       let topology = try topologyPath.map { try readTopology(at: $0, of: directory) } ?? directory.readTopology()
       guard let nodes = try trustedNodes(ofSite: site, in: topology) else {
-        return try medianModel(in: directory, of: topology)
+        return try directory.namingOtherModels(in: topology) { try medianModel(in: directory, of: topology) }
       }
       guard topologyPath != nil, let site else { return try ownModel(of: nodes, at: site, in: directory, of: topology) }
       try directory.checkEnded(topology.nodes(ofSite: site), in: topology)
@@ -58,8 +58,8 @@ struct ModelChoice: ParsableArguments {
   }
 
   private func readTopology(at path: String, of directory: RunDirectory) throws -> Topology {
-    let topology = try TopologyFile(path: path).read(assuming: directory.keptFieldsOfNodes()) {
-      RunDirectory.haveRun($0, in: [directory])
+    let topology = try TopologyFile(path: path).read(assuming: RunDirectory.keptFieldsOfNodes(in: [directory])) {
+      RunDirectory.haveRun($0) { _ in [directory] }
     }
     try require(
       topology.isDescribed, "\(path): \(topology.programField): \(TopologyReport.howToDescribe(topology, at: path))")
@@ -78,7 +78,7 @@ struct ModelChoice: ParsableArguments {
     let found = best ? try directory.bestModel(in: topology) : nil
     let isRunning =
       directory.hasLaunchRecord && !directory.isFetched
-      || directory.presentNodes.contains { directory.lock(of: $0).isHeld }
+      || topology.quorums.serverIDs.count { directory.lock(of: $0).isHeld } > topology.quorums.servers.byzantine
     let asked = try step.map { try directory.model(ofStep: $0, in: topology) }
     let model = try found?.model ?? asked ?? directory.lastModel(in: topology, isRunning: isRunning)
     warn((found?.warnings ?? []) + model.problems)
