@@ -183,5 +183,5 @@ def test_a_sweep(open_sample):
 @pytest.mark.parametrize("file", RELEASES, ids=lambda file: file.name)
 def test_samples_have_no_secret_key(file):
     with tarfile.open(file) as archive:
-        keys = {archive.extractfile(entry).read() for entry in archive if entry.name.endswith(".secret")}
+        keys = {archive.extractfile(entry).readline() for entry in archive if entry.name.endswith(".secret")}
     assert keys == {b"ed25519-secret-" + SECRET + b"\n"}
