@@ -289,7 +289,7 @@ def test_a_dry_run_overwrites_no_model_beside_the_code(project):
     assert model.read_text() == "trained"
 
 
-def test_neither_a_dry_run_nor_a_run_overwrites_data(project: Project) -> None:
+def test_neither_a_dry_run_nor_a_run_overwrites_data(project):
     earlier = project.path / "data/final.npz"
     earlier.parent.mkdir()
     earlier.write_text("trained")
