@@ -58,9 +58,8 @@ extension Action {
       step
     case .report(.inputs(let step, _)): step
     case .save(let checkpoint): checkpoint.step
-    case .schedule, .notify, .warn, .persistGenerations, .enter, .keepCheckpoint, .persistSigningLimit,
-      .persistStatement,
-      .persistResult, .convict, .reject, .finish:
+    case .schedule, .notify, .warn, .persistGenerations, .enter, .keepCheckpoint, .keepSharedCheckpoints,
+      .persistSigningLimit, .persistStatement, .persistResult, .convict, .reject, .finish:
       nil
     }
   }

@@ -59,6 +59,11 @@ final class CheckpointWriter: Sendable {
     thread.perform { [self] _ in directory.markCommonStep(step, of: node, in: topology) }
   }
 
+  /// As `keep(step:)`, for the checkpoints that this server shares with single ones.
+  func keep(shared steps: Set<Int>) {
+    thread.perform { [self] _ in directory.markSharedSteps(steps, of: node, in: topology) }
+  }
+
   private func enqueue(_ checkpoint: Checkpoint) {
     pendingCount.add(1, ordering: .relaxed)
     thread.perform { [self] _ in

@@ -56,6 +56,8 @@ extension Node {
       checkpoints.save(checkpoint)
     case .keepCheckpoint(let step):
       checkpoints.keep(step: step)
+    case .keepSharedCheckpoints(let steps):
+      checkpoints.keep(shared: steps)
     case .warn(let warning):
       logger.warning("\(warning)")
       if case .otherCertificate = warning { record.note(warnings: ["\(warning)"]) }

@@ -175,9 +175,8 @@ extension Cluster {
     case .finish, .diverge:
       crash(id)
       nodes[id]?.status = Transcript.describe(action)
-    case .schedule, .report, .notify, .warn, .reject, .forward, .keepCheckpoint, .persistSigningLimit,
-      .persistStatement, .convict,
-      .leak, .garble:
+    case .schedule, .report, .notify, .warn, .reject, .forward, .keepCheckpoint, .keepSharedCheckpoints,
+      .persistSigningLimit, .persistStatement, .convict, .leak, .garble:
       break
     }
     return nil

@@ -313,6 +313,7 @@ extension Transcript {
       "counted \(step): "
         + counts.sorted { $0.key < $1.key }.map { "\($0.key) \(describe($0.value))" }.joined(separator: ", ")
     case .keepCheckpoint(let step): "keep checkpoint \(step)"
+    case .keepSharedCheckpoints(let steps): "keep shared checkpoints \(steps.sorted())"
     case .persistSigningLimit(let position):
       "reserve below \(position.step)" + (position.generation > 0 ? " in generation \(position.generation)" : "")
     case .warn(let warning): "warn \("\(warning)".prefix { $0 != "," && $0 != ":" })"

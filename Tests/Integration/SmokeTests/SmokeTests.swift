@@ -152,7 +152,7 @@ import Testing
       let kept = names.filter { $0.hasPrefix("checkpoint-") && $0 != "checkpoint-200.safetensors" }
       for name in names
       where !["lock", "generations", "final-200.safetensors"].contains(name) && !kept.contains(name)
-        && !name.hasPrefix("common-")
+        && !name.hasPrefix("common-") && !name.hasPrefix("shared-")
         && (node.hasPrefix("server") || !name.hasPrefix("check"))
       {
         #expect(FileManager.default.contentsEqual(atPath: "\(here)/\(name)", andPath: "\(there)/\(name)"))

@@ -62,6 +62,22 @@ import Testing
     #expect(directory.checkpointSteps(of: .server(0), in: topology) == [20, 80])
   }
 
+  @Test func aSharedCheckpointMakesRoomOnlyForTheFinalModel() throws {
+    let topology = try topology(steps: 100)
+    try directory.makeDirectory(of: .server(0))
+    for step in stride(from: 10, through: 80, by: 10) {
+      try directory.write(Checkpoint(step: step, model: Vector([1])), of: .server(0), in: topology)
+      if step <= 20 { directory.markSharedSteps([step], of: .server(0), in: topology) }
+    }
+    #expect(directory.checkpointSteps(of: .server(0), in: topology) == [20, 50, 60, 70, 80])
+    for (isFinal, left) in [(false, [20, 80]), (true, [80])] {
+      try? directory.makingRoom(for: .server(0), in: topology, isFinal: isFinal) {
+        throw WriteFailure(path: "x", Errno.noSpace)
+      }
+      #expect(directory.checkpointSteps(of: .server(0), in: topology) == left)
+    }
+  }
+
   /// The initial model needs no file, so servers without files would otherwise agree on step 0.
   @Test func aServerThatHasLostItsFilesDoesNotOfferTheStart() throws {
     let topology = try topology(steps: 100)

@@ -156,6 +156,8 @@ package enum Action: Sendable {
   indirect case save(Checkpoint)
   /// Do not delete the checkpoint of this step until the next such action: it is the newest that a quorum has.
   case keepCheckpoint(step: Int)
+  /// Until the next such action, delete these checkpoints only to make room for the final model. See `DiskListings`.
+  case keepSharedCheckpoints(steps: Set<Int>)
   /// Tell the operator.
   indirect case warn(OperatorWarning)
   /// Persist the state that the node needs after a restart, such as its generation.

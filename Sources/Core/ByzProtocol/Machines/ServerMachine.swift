@@ -79,7 +79,7 @@ package struct ServerMachine: TrainingMachine {
     inputs = InputSource(of: id, besides: others, configuration, state)
     service = ModelService(configuration)
     catchUp = CatchUp(configuration)
-    disks = DiskListings(of: id, quorum: configuration.quorums.servers.quorum)
+    disks = DiskListings(of: id, in: configuration)
     recursion = MomentumRecursion(configuration.training, at: .server)
     // Servers that agree on inputs need equal rule memories. Restarted servers have lost theirs, so all start empty.
     // But where they await all workers, each of these can cause generations, and must not so erase its past. Memories

@@ -28,7 +28,7 @@ extension Checkpoint {
   /// How many of its periodic checkpoints a node keeps, and how many of its newest ones.
   package static let kept = 4
 
-  /// How many checkpoints a node keeps at most.
+  /// How many checkpoints a node keeps at most, besides those that `DiskListings` shares with single servers.
   package static let maxCount = 4 * kept + 1
 
   /// The steps whose checkpoints are kept: the newest ones, and the newest that all nodes save, so that stopped servers
@@ -50,12 +50,12 @@ extension Checkpoint {
   }
 
   /// The checkpoint to delete next on a full disk; nil if only those are left that a node never gives up: that of
-  /// `common`, the newest one, and the newest periodic one.
+  /// `common`, those in `shared`, the newest one, and the newest periodic one.
   ///
   /// - Parameter steps: in ascending order. The other parameters are those of `kept`.
-  package static func expendable(of steps: [Int], savedEvery every: Int, common: Int?) -> Int? {
+  package static func expendable(of steps: [Int], savedEvery every: Int, common: Int?, shared: Set<Int>) -> Int? {
     let needed = [steps.first { $0 >= common ?? .max }, steps.last, steps.last { every > 0 && $0 % every == 0 }]
-    return steps.first { !needed.contains($0) }
+    return steps.first { !needed.contains($0) && !shared.contains($0) }
   }
 }
 

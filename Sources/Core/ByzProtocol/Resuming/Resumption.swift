@@ -113,11 +113,12 @@ struct Resumption {
     own.saved = own.saved.union([checkpoint.step]).newest
   }
 
-  /// Records that `checkpoint` was written to the disk, which has deleted old ones.
-  mutating func noteSaved(_ checkpoint: Checkpoint) {
+  /// Records that `checkpoint` was written to the disk, which has deleted old ones unless `disks` needs them.
+  mutating func noteSaved(_ checkpoint: Checkpoint, _ disks: DiskListings) {
     guard checkpoint.step < lastStep else { return }
     let all = onDisk.union([checkpoint.step])
-    onDisk = Checkpoint.kept(of: all, savedEvery: checkpointEvery, at: checkpoint.step)
+    onDisk = Checkpoint.kept(of: all, savedEvery: checkpointEvery, at: checkpoint.step, common: disks.commonStep)
+      .union(all.intersection(disks.sharedSteps ?? []))
     if self[checkpoint.step] == nil { add(Checkpoint(step: checkpoint.step, model: checkpoint.model)) }
     own.saved.subtract(all.subtracting(onDisk).filter { $0 <= step })
     discard(upTo: step)

@@ -46,12 +46,14 @@ extension ServerMachine {
   /// Includes a new checkpoint in this server's vote. Without it, the vote on the newest step of restarted servers
   /// could need a Byzantine server, which would then choose an older one.
   mutating func claim(_ checkpoint: Checkpoint) -> [Action] {
-    resumption.noteSaved(checkpoint)
+    resumption.noteSaved(checkpoint, disks)
     return resumption.updateReady() && !others.isEmpty ? sendVote(to: others) : []
   }
 
   /// Tells the other servers which checkpoints are on the disk. A run cannot continue from its last step.
   mutating func share(listing steps: Set<Int>) -> [Action] {
+    // Once the final model is saved, another listing would make the disk seem stuck.
+    if step == configuration.training.steps, steps.contains(step) { return [] }
     let listing = ResumeVote(saved: steps.filter { $0 < configuration.training.steps }, isListing: true)
     return disks.note(listing.saved, at: id) + (others.isEmpty ? [] : [.send(.resumption(listing), to: others)])
   }

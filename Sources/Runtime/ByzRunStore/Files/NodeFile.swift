@@ -56,6 +56,8 @@ package struct NodeFile: Sendable {
   }
   /// Empty, so that it can be renamed on a full disk. It names the newest checkpoint that a quorum of servers has.
   static let commonStep = NodeFile(name: "common-*") { _ in 0 }
+  /// Empty. It names a checkpoint that a server shares with one whose disk gets no new ones.
+  static let sharedStep = NodeFile(name: "shared-*") { _ in 0 }
   /// One of a server's `BestModels`.
   package static let best = NodeFile(name: "best-*.safetensors", isLarge: true, audience: .partners) {
     $0.modelBytes + 1 << 16
@@ -104,7 +106,8 @@ package struct NodeFile: Sendable {
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
     metrics, recent, log, events, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
-    commonStep, topology, terms, evidence, signatures, privateSummary, summary, lock, injection, links, heartbeat,
+    commonStep, sharedStep, topology, terms, evidence, signatures, privateSummary, summary, lock, injection, links,
+    heartbeat,
     exitStatus,
   ]
 }

@@ -24,7 +24,7 @@ extension RunDirectory {
       checkpoint.secondMoment.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "second_moment.") },
       checkpoint.aggregate.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "aggregate.") },
     ].compactMap(\.self)
-    try makingRoom(for: node, in: topology) {
+    try makingRoom(for: node, in: topology, isFinal: checkpoint.step == topology.training.steps) {
       try Safetensors.write(
         parts, metadata: metadata(of: node, step: checkpoint.step, in: topology),
         to: self.checkpoint(of: node, step: checkpoint.step))
@@ -32,7 +32,7 @@ extension RunDirectory {
     let kept = Checkpoint.kept(
       of: checkpointSteps(of: node, in: topology), savedEvery: topology.settings.checkpointEvery, at: checkpoint.step,
       common: commonStep(of: node, in: topology))
-    removeFiles(of: .checkpoint, node, in: topology, keeping: kept)
+    removeFiles(of: .checkpoint, node, in: topology, keeping: kept.union(steps(of: .sharedStep, node, in: topology)))
   }
 
   /// In ascending order.
@@ -55,15 +55,24 @@ extension RunDirectory {
     }
   }
 
+  /// Makes `server` keep the checkpoints of `steps`, instead of those that were marked before.
+  package func markSharedSteps(_ steps: Set<Int>, of server: NodeID, in topology: Topology) {
+    for step in steps { _ = try? OwnedDescriptor.appending(to: path(of: .sharedStep, server, step: step)) }
+    removeFiles(of: .sharedStep, server, in: topology, keeping: steps)
+  }
+
   /// Calls `write`, and while the disk is full, deletes a `Checkpoint.expendable` of `node` and tries again.
-  func makingRoom(for node: NodeID, in topology: Topology, _ write: () throws -> Void) throws {
+  ///
+  /// - Parameter isFinal: whether it writes the final model. No attacker may take the room for that by its listing.
+  func makingRoom(for node: NodeID, in topology: Topology, isFinal: Bool = false, _ write: () throws -> Void) throws {
     while true {
       do {
         return try write()
       } catch let failure as WriteFailure where failure.isDiskFull {
         let expendable = Checkpoint.expendable(
           of: checkpointSteps(of: node, in: topology), savedEvery: topology.settings.checkpointEvery,
-          common: commonStep(of: node, in: topology))
+          common: commonStep(of: node, in: topology),
+          shared: isFinal ? [] : Set(steps(of: .sharedStep, node, in: topology)))
         guard let expendable, unlink(checkpoint(of: node, step: expendable)) == 0 else { throw failure }
       }
     }
@@ -111,7 +120,9 @@ extension RunDirectory {
 
   /// Deletes all checkpoints of `node`, which must not run.
   package func removeCheckpoints(of node: NodeID, in topology: Topology) {
-    for file in [NodeFile.checkpoint, .commonStep] { removeFiles(of: file, node, in: topology, keeping: []) }
+    for file in [NodeFile.checkpoint, .commonStep, .sharedStep] {
+      removeFiles(of: file, node, in: topology, keeping: [])
+    }
   }
 
   /// Moves the checkpoints and best models of `node` into a new directory, so that a new run does not use them.
@@ -119,7 +130,8 @@ extension RunDirectory {
   /// - Returns: the directory; nil if there are no checkpoints.
   package func archiveCheckpoints(of node: NodeID) -> String? {
     let directory = nodeDirectory(of: node)
-    for name in names(of: node) where NodeFile.kind(of: name)?.name == NodeFile.commonStep.name {
+    let marks = [NodeFile.commonStep.name, NodeFile.sharedStep.name]
+    for name in names(of: node) where marks.contains(NodeFile.kind(of: name)?.name ?? "") {
       unlink("\(directory)/\(name)")
     }
     // Checkpoints of any step, since the new run may be shorter.

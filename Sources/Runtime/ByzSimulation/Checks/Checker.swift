@@ -140,7 +140,7 @@ struct Checker {
         report(.result, number, "ended without the final model")
       }
     case .send, .forward, .garble, .leak, .computeGradient, .schedule, .save, .warn, .persistGenerations, .enter,
-      .keepCheckpoint, .persistSigningLimit, .persistStatement, .persistResult, .reject:
+      .keepCheckpoint, .keepSharedCheckpoints, .persistSigningLimit, .persistStatement, .persistResult, .reject:
       break
     }
   }

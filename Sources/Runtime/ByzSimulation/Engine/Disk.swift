@@ -6,6 +6,8 @@ struct Disk {
   var steps: [Int] { checkpoints.map(\.step) }
   /// The newest step that a quorum is known to have saved; nil unless the servers list their disks.
   var commonStep: Int?
+  /// The steps of `Action.keepSharedCheckpoints`.
+  var sharedSteps: Set<Int> = []
   /// Nil if the node has no record of the run.
   var promised: CrossGenerationState.Durable?
   /// The position below which it may have signed.
@@ -19,15 +21,20 @@ struct Disk {
   ///
   /// - Parameter keepsFreedSpace: nil unless the disk is full. Says whether no other program takes the space of a
   ///   deleted file.
-  mutating func save(_ checkpoint: Checkpoint, savedEvery every: Int, keepsFreedSpace: (() -> Bool)? = nil) -> Bool {
+  mutating func save(
+    _ checkpoint: Checkpoint, savedEvery every: Int, isFinal: Bool = false, keepsFreedSpace: (() -> Bool)? = nil
+  ) -> Bool {
+    let shared = isFinal ? [] : sharedSteps
     while let keepsFreedSpace {
-      guard let step = Checkpoint.expendable(of: steps, savedEvery: every, common: commonStep) else { return false }
+      guard let step = Checkpoint.expendable(of: steps, savedEvery: every, common: commonStep, shared: shared) else {
+        return false
+      }
       loseCheckpoint(of: step)
       if keepsFreedSpace() { break }
     }
     checkpoints = checkpoints.updated(with: [checkpoint])
     let kept = Checkpoint.kept(of: steps, savedEvery: every, at: checkpoint.step, common: commonStep)
-    checkpoints.removeAll { !kept.contains($0.step) }
+    checkpoints.removeAll { [sharedSteps] in !kept.contains($0.step) && !sharedSteps.contains($0.step) }
     return true
   }
 
@@ -35,5 +42,5 @@ struct Disk {
   mutating func loseCheckpoint(of step: Int) { checkpoints.removeAll { $0.step == step } }
 
   /// The disk in a run with a new id.
-  var withoutRecords: Disk { Disk(checkpoints: checkpoints, commonStep: commonStep) }
+  var withoutRecords: Disk { Disk(checkpoints: checkpoints, commonStep: commonStep, sharedSteps: sharedSteps) }
 }

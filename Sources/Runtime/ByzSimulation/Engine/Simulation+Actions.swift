@@ -110,6 +110,8 @@ extension Simulation {
       nodes[node].unsyncedStep = isSynced ? nil : checkpoint.step
     case .keepCheckpoint(let step):
       nodes[node].disk.commonStep = step
+    case .keepSharedCheckpoints(let steps):
+      nodes[node].disk.sharedSteps = steps
     case .warn(let warning):
       try trace(.warned(warning), at: node)
     case .persistGenerations(var state):

@@ -161,6 +161,7 @@ struct BuggyMachine: Machine {
     case (.unforwardedModels, .forward), (.unreportedStatements, .send(.statements(.news, _), _)): nil
     case (.noFinalModel, .notify(.finalModel)): nil
     case (.unlistedDisks, .keepCheckpoint): .keepCheckpoint(step: step)
+    case (.unlistedDisks, .keepSharedCheckpoints): nil
     case (.fixedFirstGrace, .schedule(.grace(.momentum, step: 0), let milliseconds)):
       .schedule(.grace(.momentum, step: 0), afterMilliseconds: min(milliseconds, 10_000))
     case (.workersDoNotServe, .send(.vector(.finalModel, _, _), _)) where id.role == .worker: nil
