@@ -71,12 +71,14 @@ import Testing
     "simulation.cuts": ["[{nodes: [server-0], to_ms: 30}]"],
     "simulation.restarts": ["[{node: server-0, at_ms: 20}]"],
     "simulation.outages": ["[{at_ms: 20}]"],
+    "simulation.full_disks_ms": ["{server-0: 20}"],
     "simulation.leaves": ["{worker-0: 9}"],
     "simulation.adversary": ["{delays: behind, hold_ms: 9}"],
   ]
 
   /// Fields without an effect in such a run, and the reason.
   private static let exceptions = [
+    "format": "says which release has stored the topology",
     "name": "names the run directory",
     "run_id": "changes only what real nodes sign",
     "model.architecture": "needs data",
