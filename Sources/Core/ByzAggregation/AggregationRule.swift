@@ -2,7 +2,8 @@
 //
 // Each rule is an `AggregationRule`, and a `PreAggregation` can transform its inputs first. `AggregationRules` makes
 // both from their names in a topology. A `Guarantee` bounds how far attackers can move the result. Arithmetic/ has the
-// shared numerical code, and Search/ the exact searches for the n - f inputs that are closest together.
+// shared numerical code, Search/ the exact searches for the n - f inputs that are closest together, and Guard/ the
+// memory and the steps of the default rule.
 //
 // Invariants:
 // - Rules are deterministic to the bit, for any number of threads. So servers with equal inputs can keep equal models.
@@ -141,6 +142,9 @@ public struct AggregationContext: Sendable {
   /// One weight for each input, for ``FederatedAveraging``; nil for equal weights. Other rules ignore it, since a
   /// Byzantine sender can claim any weight.
   public var weights: [Float]?
+  /// The number of elements of each tensor of an input, in their order. ``GuardedMinimumDiameterAveraging`` limits each
+  /// tensor separately. If it is empty, an input counts as one tensor.
+  public var tensorSizes: [Int] = []
   /// The state of the training, for a user's custom rule; nil for other rules.
   package var step: CustomFunction.StepFacts?
   /// The maximum number of threads. It does not affect the result.

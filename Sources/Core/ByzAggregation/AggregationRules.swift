@@ -42,7 +42,7 @@ public enum AggregationRules {
   public static let all: [RuleDescription<any AggregationRule>] = [
     .init(
       name: GuardedMinimumDiameterAveraging.name,
-      summary: "corrects the result of mda by the inputs' lasting deviations, and clamps it between honest values",
+      summary: "corrects the result of mda by the inputs' lasting deviations, and keeps it near honest values",
       parameters: [
         .init(
           name: "weight", defaultValue: GuardedMinimumDiameterAveraging.defaultWeight,

@@ -12,17 +12,18 @@ import ByzNumerics
 ///
 /// To keep a state for each sender, a rule reads ``AggregationContext/senders``, which is nil after bucketing.
 ///
-/// No guarantee of a rule may depend on its memory: a server that has caught up continues with an older one.
+/// A rule's guarantee must also hold if its memory lacks some steps: a server that has caught up continues with an
+/// older memory, and one that has restarted with none.
 public struct RuleMemory: Sendable {
   /// How many vectors a rule remembers, for estimates of memory and disk space.
   public struct Size: Sendable {
     /// Whether the rule sets ``RuleMemory/saved``.
     public let savesVector: Bool
-    /// The number of vectors that the rule's state holds for each sender if f > 0. Each is as long as an input.
-    public let vectorsPerSender: Int
+    /// The space that the rule's state takes for each sender if f > 0, as a multiple of an input's size.
+    public let vectorsPerSender: Double
 
     /// Declares whether a rule sets the saved vector, and how many vectors it keeps for each sender.
-    public init(savesVector: Bool = false, vectorsPerSender: Int = 0) {
+    public init(savesVector: Bool = false, vectorsPerSender: Double = 0) {
       self.savesVector = savesVector
       self.vectorsPerSender = vectorsPerSender
     }

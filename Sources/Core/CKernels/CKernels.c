@@ -23,6 +23,9 @@ typedef float unaligned_floats16 __attribute__((ext_vector_type(16), aligned(4))
 
 typedef float floats8 __attribute__((ext_vector_type(8)));
 typedef int ints8 __attribute__((ext_vector_type(8)));
+typedef float floats16 __attribute__((ext_vector_type(16)));
+typedef uint32_t words16 __attribute__((ext_vector_type(16)));
+typedef uint16_t shorts16 __attribute__((ext_vector_type(16)));
 
 // SplitMix64 (Steele, Lea and Flood, OOPSLA 2014).
 INLINE uint64_t byz_mixed(uint64_t number) {
@@ -163,9 +166,21 @@ void byz_fold_sorted(
 }
 
 void byz_guard_center(
-  enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, float *result
+  enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, float *clamped,
+  float *excess
 ) {
-  CALL(guard_center, guard, length, scratch, result);
+  CALL(guard_center, guard, length, scratch, clamped, excess);
+}
+
+double byz_update_distances(enum byz_instructions instructions, struct byz_distance_update update, size_t length) {
+  return CALL(update_distances, update, length);
+}
+
+void byz_limit_excess(
+  enum byz_instructions instructions, struct byz_network network, const float *const *squares, size_t count,
+  size_t dropped, size_t length, void *scratch, float *excess
+) {
+  CALL(limit_excess, network, squares, count, dropped, length, scratch, excess);
 }
 
 void byz_update_deviation(

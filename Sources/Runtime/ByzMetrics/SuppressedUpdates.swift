@@ -1,16 +1,19 @@
 import ByzNumerics
 import ByzProtocol
 
-/// Measures how much of the workers' momentums a rule discards because at most f workers change a coordinate, as in the
-/// rows of a sparse embedding.
+/// Measures how much of the workers' momentums a rule discards because at most f workers ever change a coordinate, as
+/// in an embedding in which each site has rows of its own.
 ///
 /// An element of a momentum is suppressed if at most f inputs, its own included, have a tenth of its magnitude there,
-/// and the aggregate has less than a quarter of what the element adds to an average. A worker's share is that of these
-/// elements in its squared norm. A tensor's share is the (f + 1)-th largest of the workers', so an honest worker has at
-/// least this share: attackers cannot cause a warning by changing a few coordinates themselves.
+/// and the aggregate has less than a hundredth of what the element adds to an average. The default rule lets more
+/// through if other workers have lately changed that coordinate.
+///
+/// A worker's share is that of these elements in its squared norm. A tensor's share is the (f + 1)-th largest of the
+/// workers', so an honest worker has at least this share: attackers cannot cause a warning by changing a few
+/// coordinates themselves.
 package struct SuppressedUpdates {
   /// A larger share of a tensor counts as a loss.
-  private static let tolerableShare = 0.1
+  private static let tolerableShare = 0.4
   /// Of a larger tensor, each sample has about so many evenly spaced coordinates.
   private static let maxCoordinates = 4096
 
@@ -54,7 +57,7 @@ package struct SuppressedUpdates {
       for (index, value) in row.enumerated() {
         let square = Double(value) * Double(value)
         total += square
-        if aggregate[index] < value / Float(4 * rows.count), rows.count(where: { $0[index] >= value / 10 }) <= f {
+        if aggregate[index] < value / Float(100 * rows.count), rows.count(where: { $0[index] >= value / 10 }) <= f {
           suppressed += square
         }
       }

@@ -94,7 +94,7 @@ extension Topology {
     let workers = Double(quorums.workers.count)
     let otherServers = Double(quorums.servers.count - 1)
     let gathersPerStep = otherServers > 0 ? 1 / Double(training.gatherEvery) : 0
-    let remembered = quorums.workers.byzantine > 0 ? workers * Double(rule.memorySize?.vectorsPerSender ?? 0) : 0
+    let remembered = quorums.workers.byzantine > 0 ? workers * (rule.memorySize?.vectorsPerSender ?? 0) : 0
     // Servers with equal models send only their hashes.
     let gathered = agreesOnInputs ? 0 : otherServers
     // Two stages of the aggregate, and the new model.

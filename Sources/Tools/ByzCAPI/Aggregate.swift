@@ -19,8 +19,10 @@ import ByzNumerics
 ///   - f: how many of the vectors may be Byzantine.
 ///   - seed: for pre-aggregations that draw numbers.
 ///   - previous: the previous aggregate, for rules that use it; may be null.
-///   - deviations: a row of d elements for each vector, which rules with lasting deviations read and update; may be
-///     null.
+///   - histories: for each vector, a pointer to 2 d + 1 elements in which `guarded-mda` remembers its sender. They are
+///     zeros at first. May be null.
+///   - tensorSizes: the number of elements of each tensor of a vector.
+///   - tensorCount: the number of tensors.
 ///   - threads: the maximum number of threads.
 ///   - result: where to write the aggregate.
 ///   - text: where to write the reason of a failure.
@@ -29,8 +31,9 @@ import ByzNumerics
 @_cdecl("byzsgd_aggregate")
 public func aggregate(
   vectors: UnsafePointer<UnsafePointer<Float>?>?, count: Int, dimension: Int, rule: UnsafePointer<CChar>?, f: Int,
-  seed: UInt64, previous: UnsafePointer<Float>?, deviations: UnsafeMutablePointer<Float>?, threads: Int,
-  result: UnsafeMutablePointer<Float>?, text: UnsafeMutablePointer<CChar>?, capacity: Int
+  seed: UInt64, previous: UnsafePointer<Float>?, histories: UnsafePointer<UnsafeMutablePointer<Float>>?,
+  tensorSizes: UnsafePointer<Int>?, tensorCount: Int, threads: Int, result: UnsafeMutablePointer<Float>?,
+  text: UnsafeMutablePointer<CChar>?, capacity: Int
 ) -> Int32 {
   answer(in: text, of: capacity) {
     let rule = try AggregationRules.rule(spelled: string(rule, "rule"))
@@ -39,14 +42,23 @@ public func aggregate(
     guard (0..<count).contains(f) else { throw CallFailure("f must be from 0 to n - 1, but n = \(count) and f = \(f)") }
     guard (1...1000).contains(threads) else { throw CallFailure("threads must be from 1 to 1000, not \(threads)") }
     let saved = try previous.map { try vectorOfCaller($0, dimension, "previous") }
-    let rows = deviations.map { first in (0..<count).map { first + $0 * dimension } } ?? []
-    let given = try rows.enumerated().map { try vectorOfCaller($1, dimension, "deviation \($0)") }
-    var memory = RuleMemory(saved: saved, state: GuardedMinimumDiameterAveraging.State(deviations: given))
-    let context = AggregationContext(
+    let rows = Array(UnsafeBufferPointer(start: histories, count: histories == nil ? 0 : count))
+    let given = try rows.enumerated().map { index, row in
+      let name = "the memory of vector \(index)"
+      return SenderHistory(
+        deviation: try vectorOfCaller(row, dimension, name),
+        squares: try vectorOfCaller(row + dimension, SenderHistory.squaresCount(for: dimension), name))
+    }
+    var memory = RuleMemory(saved: saved, state: GuardedMinimumDiameterAveraging.State(histories: given))
+    var context = AggregationContext(
       seed: seed, senders: rows.isEmpty ? nil : Array(rows.indices), threads: Forks.isChild ? 1 : threads)
+    context.tensorSizes = Array(UnsafeBufferPointer(start: tensorSizes, count: tensorCount))
     try rule.aggregate(inputs, tolerating: f, in: context, updating: &memory).vector.copy(to: result)
-    let updated = memory.lastingDeviations(of: rows.indices) ?? given
-    for index in rows.indices where updated[index] !== given[index] { try updated[index].copy(to: rows[index]) }
+    let updated = memory.histories(of: rows.indices) ?? given
+    for index in rows.indices where updated[index].deviation !== given[index].deviation {
+      try updated[index].deviation.copy(to: rows[index])
+      try updated[index].squares.copy(to: rows[index] + dimension)
+    }
     return ""
   }
 }

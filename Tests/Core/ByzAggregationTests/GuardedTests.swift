@@ -1,4 +1,5 @@
 import ByzNumerics
+import CKernels
 import Testing
 
 @testable import ByzAggregation
@@ -6,15 +7,24 @@ import Testing
 @Suite struct GuardedTests {
   private let rule = GuardedMinimumDiameterAveraging()
 
-  private func aggregate(_ inputs: [Vector], _ deviations: [Vector?], f: Int, threads: Int = 1)
-    -> (vector: Vector, deviations: [Vector])
-  {
-    var memory = RuleMemory(state: GuardedMinimumDiameterAveraging.State(deviations: deviations))
-    let round = AggregationContext(senders: Array(inputs.indices), threads: threads)
-    let tried = rule.aggregate(inputs, tolerating: f, in: round, after: memory)
-    let result = rule.aggregate(inputs, tolerating: f, in: round, updating: &memory)
+  /// A memory with these deviations, and no usual distances.
+  private func memory(with deviations: [Vector?]) -> RuleMemory {
+    let histories = deviations.map { deviation in
+      deviation.map { SenderHistory(deviation: $0, squares: SenderHistory(emptyOf: $0.count).squares) }
+    }
+    return RuleMemory(state: GuardedMinimumDiameterAveraging.State(histories: histories))
+  }
+
+  private func aggregate(
+    _ inputs: [Vector], f: Int, senders: [Int]? = nil, tensors: [Int] = [], updating memory: inout RuleMemory
+  ) -> Vector {
+    var context = AggregationContext(senders: senders ?? Array(inputs.indices))
+    context.tensorSizes = tensors
+    let tried = rule.aggregate(inputs, tolerating: f, in: context, after: memory)
+    context.threads = 2
+    let result = rule.aggregate(inputs, tolerating: f, in: context, updating: &memory)
     #expect(tried.vector == result.vector)
-    return (result.vector, memory.lastingDeviations(of: inputs.indices) ?? [])
+    return result.vector
   }
 
   private func weights(_ points: [Vector], f: Int) -> [Double] {
@@ -25,45 +35,142 @@ import Testing
     let inputs = [0, 1, 2, 9].map { Vector([$0]) }
     let result = rule.aggregate(inputs, tolerating: 1)
     #expect(result.vector == Vector([1]) && result.selected == [0, 1, 2])
-    #expect(aggregate(inputs, inputs.map { _ in Vector([4]) }, f: 1).vector == Vector([1.4]))
+    for (deviation, expected) in [(4, 1.4), (40, 2.2)] as [(Float, Float)] {
+      var memory = memory(with: inputs.map { _ in Vector([deviation]) })
+      #expect(aggregate(inputs, f: 1, updating: &memory) == Vector([expected]))
+    }
   }
 
   /// The outlier decides which honest value is the median.
   @Test func noInputOfAMedianIsUnused() {
     let result = rule.aggregate([0, 1, 9].map { Vector([$0]) }, tolerating: 1)
-    #expect(result.vector == Vector([1]))
+    #expect(result.vector == Vector([0.9]))
     #expect(result.selected == [0, 1, 2])
   }
 
-  /// Beyond 16 inputs, a network sorts them. Beyond 16,384 elements, there are several chunks.
-  @Test(arguments: [(3, 1, 1), (4, 1, 33), (7, 2, 17_001), (16, 3, 70), (17, 8, 65), (30, 6, 100)])
-  func equalsTheFormula(n: Int, f: Int, d: Int) {
-    var generator = SeededGenerator(seed: UInt64(n))
-    func drawn(_ scale: Float) -> Vector { Vector((0..<d).map { _ in scale * generator.normal() }) }
-    let inputs = (0..<n).map { _ in drawn(1) }
-    let deviations = (0..<n).map { $0 == 1 ? nil : drawn(10) }
-    let center = MinimumDiameterAveraging().aggregate(inputs, tolerating: f).vector
-    let lasting = deviations.map { $0 ?? Vector(repeating: 0, count: d) }
-    let u = weights(inputs, f: f)
-    let v = weights(lasting, f: f)
-    func clamped(_ value: Float, to vectors: [Vector], _ k: Int) -> Float {
-      let sorted = vectors.map { $0[k] }.sorted()
-      return min(max(value, sorted[f]), sorted[n - 1 - f])
-    }
-    let shares = v.map { Float($0 / v.reduce(0, +)) }
-    let expected = (0..<d).map { k -> Float in
-      let mean = zip(shares, lasting).reduce(0) { $0 + $1.0 * $1.1[k] }
-      return clamped(center[k] + 0.1 * clamped(mean, to: lasting, k), to: inputs, k)
-    }
-    let result = aggregate(inputs, deviations, f: f, threads: 2)
-    #expect(result.vector == Vector(expected))
-    for index in 0..<n {
-      let deviation = (0..<d).map { k -> Float in
-        let kept: Float = 0.999 * lasting[index][k]
-        return Float(u[index]) * (inputs[index][k] - expected[k]) + kept
+  /// The formula, in doubles.
+  private struct NaiveRule {
+    let f: Int
+    let tensors: [Range<Int>]
+    var deviations: [[Double]]
+    var squares: [[Double]]
+    var totals: [Double]
+
+    private func robustMaximum(_ values: [Double]) -> Double { values.sorted(by: >)[f] }
+
+    mutating func aggregate(_ inputs: [Vector], of senders: [Int]) -> [Double] {
+      let x = inputs.map { $0.elements.map(Double.init) }
+      let coordinates = x[0].indices
+      let center = MinimumDiameterAveraging().aggregate(inputs, tolerating: f).vector
+      let lasting = senders.map { deviations[$0] }
+      let v = DistanceMatrix(squaredBetween: lasting.map { Vector($0.map(Float.init)) }).guardWeights(tolerating: f)
+      let wanted = coordinates.map { k -> Double in
+        let sum: Double = zip(v, lasting).reduce(0) { $0 + $1.0 * $1.1[k] }
+        return Double(center[k]) + 0.1 * sum / v.reduce(0, +)
       }
-      #expect(result.deviations[index] == Vector(deviation))
+      let clamped = coordinates.map { k -> Double in
+        let sorted = x.map { $0[k] }.sorted()
+        return min(max(wanted[k], sorted[f]), sorted[x.count - 1 - f])
+      }
+      for (row, sender) in zip(x, senders) {
+        totals[sender] = 0.98 * totals[sender] + 1
+        for k in coordinates {
+          let distance = row[k] - clamped[k]
+          squares[sender][k] += (distance * distance - squares[sender][k]) / totals[sender]
+        }
+      }
+      let q = senders.map { squares[$0] }
+      var result = clamped
+      for tensor in tensors {
+        let excess = tensor.map { k -> Double in
+          let limit = robustMaximum(q.map { $0[k] }).squareRoot()
+          return min(max(wanted[k] - clamped[k], -limit), limit)
+        }
+        let allowance = 0.1 * robustMaximum(q.map { $0[tensor].reduce(0, +) }).squareRoot()
+        let length = excess.reduce(0) { $0 + $1 * $1 }.squareRoot()
+        for (k, value) in zip(tensor, excess) { result[k] += length > allowance ? value * allowance / length : value }
+      }
+      let sums = q.map { $0.reduce(0, +) }
+      for (index, sender) in senders.enumerated() {
+        let u = min(1, robustMaximum(sums) / sums[index])
+        for k in coordinates {
+          deviations[sender][k] = 0.999 * deviations[sender][k] + u * (x[index][k] - result[k])
+          squares[sender][k] = Double(Float(bitPattern: Float(squares[sender][k]).bitPattern & 0xFFFF_0000))
+        }
+      }
+      return result
     }
+  }
+
+  /// Beyond 16 inputs, a network sorts them. Beyond 16,384 elements, there are several chunks. In each step, another
+  /// sender is absent.
+  @Test(arguments: [
+    (3, 1, [1]), (4, 1, [32, 1]), (7, 2, [4097, 5, 12_899]), (16, 3, [70]), (17, 8, [65]), (30, 6, [99]),
+  ])
+  func equalsTheFormula(n: Int, f: Int, sizes: [Int]) throws {
+    var generator = SeededGenerator(seed: UInt64(n))
+    let d = sizes.reduce(0, +)
+    func random(_ scale: Float) -> Vector { Vector((0..<d).map { _ in scale * generator.normal() }) }
+    let deviations = (0...n).map { $0 == 1 ? nil : random(30) }
+    let zeros = [Double](repeating: 0, count: d)
+    var memory = memory(with: deviations)
+    var naive = NaiveRule(
+      f: f, tensors: sizes.indices.map { sizes[..<$0].reduce(0, +)..<sizes[...$0].reduce(0, +) },
+      deviations: deviations.map { $0?.elements.map(Double.init) ?? zeros }, squares: deviations.map { _ in zeros },
+      totals: deviations.map { _ in 0 })
+    func error(_ found: Vector, _ expected: [Double]) -> Double {
+      zip(found.elements, expected).map { abs(Double($0) - $1) }.max() ?? 0
+    }
+    for absent in 0..<4 {
+      let senders = (0...n).filter { $0 != absent }
+      let inputs = senders.map { random($0 == 2 ? 3 : 1) }
+      let found = aggregate(inputs, f: f, senders: senders, tensors: sizes, updating: &memory)
+      #expect(error(found, naive.aggregate(inputs, of: senders)) < 1e-3)
+    }
+    for (found, expected) in zip(try #require(memory.lastingDeviations(of: 0...n)), naive.deviations) {
+      #expect(error(found, expected) < 2e-3)
+    }
+  }
+
+  /// Servers on different processors must compute the same model.
+  @Test(arguments: [(7, 1001), (20, 77)])
+  func allInstructionSetsGiveTheSameBits(n: Int, d: Int) {
+    var generator = SeededGenerator(seed: 6)
+    let vectors = (0...2 * n).map { _ in Vector((0..<d).map { _ in 3 * generator.normal() }) }
+    let previous = (0..<d).map { _ in UInt16(truncatingIfNeeded: Float(generator.uniform()).bitPattern >> 16) }
+    let shares = [Float](repeating: 1 / Float(n), count: n)
+    func outputs(with instructions: byz_instructions) -> [[UInt64]] {
+      var clamped = [Float](repeating: 0, count: d)
+      var excess = clamped
+      var squares = clamped
+      var next = previous
+      var sum = 0.0
+      withElements(of: vectors) { rows in
+        SelectionNetwork(for: .middle, dropping: 2, of: n).withNetwork { network, scratch in
+          rows.withUnsafeBufferPointer { rows in
+            shares.withUnsafeBufferPointer { shares in
+              let arguments = byz_guard(
+                rows: rows.baseAddress, deviations: rows.baseAddress! + n, center: rows[2 * n],
+                shares: shares.baseAddress, count: n, dropped: 2, weight: 0.5, network: network)
+              byz_guard_center(instructions, arguments, d, scratch, &clamped, &excess)
+            }
+          }
+          withElements(of: vectors.map { Vector.elementwise($0, $0, *) }) {
+            byz_limit_excess(instructions, network, $0, n, 2, d, scratch, &excess)
+          }
+        }
+        squares.withUnsafeMutableBufferPointer { squares in
+          next.withUnsafeMutableBytes { stored in
+            let update = byz_distance_update(
+              row: rows[0], center: rows[1], previous: stored.baseAddress, share: 0.03, squares: squares.baseAddress,
+              next: stored.baseAddress)
+            sum = byz_update_distances(instructions, update, d)
+          }
+        }
+      }
+      return [(clamped + excess + squares).map { UInt64($0.bitPattern) }, next.map(UInt64.init), [sum.bitPattern]]
+    }
+    for set in sets { #expect(outputs(with: set) == outputs(with: sets[0])) }
   }
 
   @Test(arguments: [(4, 1, 3), (7, 2, 1), (7, 2, 20), (20, 6, 50)])
@@ -131,12 +238,12 @@ import Testing
     let deviation = Vector([1, 1, huge])
     let start = Vector([2, 3, -huge])
     let end = Vector([3, 3, huge])
-    #expect(
-      GuardedMinimumDiameterAveraging.deviation(deviation, adding: 2, timesMoveFrom: start, to: end)
-        == Vector([3, 1, huge]))
-    #expect(
-      GuardedMinimumDiameterAveraging.deviation(deviation, adding: .infinity, timesMoveFrom: start, to: end)
-        == Vector([huge, 1, huge]))
+    for (factor, expected) in [(2, Vector([3, 1, huge])), (Double.infinity, Vector([huge, 1, huge]))] {
+      var history = SenderHistory(emptyOf: 3)
+      history.deviation = deviation
+      history.add(factor, timesMoveFrom: start, to: end)
+      #expect(history.deviation == expected)
+    }
   }
 
   @Test func copiesLoseWeightAndEqualPointsKeepIt() {
@@ -149,34 +256,71 @@ import Testing
     #expect(outvoted.map { ($0 * 1e9).rounded() / 1e9 } == [1, 1, 1, 1, 1, 0, 0])
   }
 
-  @Test func noMemoryMovesTheResultBeyondHonestValues() {
+  /// Honest inputs shrink, so that their recent variance exceeds the present one.
+  @Test(arguments: [30, 1e19, Float.greatestFiniteMagnitude])
+  func noDeviationsMoveTheResultBeyondTheProvenBound(size: Float) throws {
     var generator = SeededGenerator(seed: 1)
-    let huge = Float.greatestFiniteMagnitude
-    func extreme() -> Vector { Vector((0..<50).map { _ in generator.uniform() < 0.5 ? -huge : huge }) }
-    var deviations: [Vector?] = (0..<7).map { _ in extreme() }
-    for _ in 0..<20 {
-      let honest = (0..<5).map { _ in Vector((0..<50).map { _ in generator.normal() }) }
-      let result = aggregate(honest + [extreme(), extreme()], deviations, f: 2)
-      for k in 0..<50 {
-        #expect(honest.contains { $0[k] <= result.vector[k] } && honest.contains { $0[k] >= result.vector[k] })
-      }
-      #expect(result.deviations.allSatisfy { $0.isFinite })
-      deviations = result.deviations
+    func extreme() -> Vector { Vector((0..<50).map { _ in generator.uniform() < 0.5 ? -size : size }) }
+    let kappa = try #require(rule.guarantee(inputs: 7, tolerating: 2, dimension: 50).kappa)
+    var memory = memory(with: (0..<7).map { _ in extreme() })
+    var recent = 0.0
+    var total = 0.0
+    for step in 0..<40 {
+      let scale: Float = step < 20 ? 1 : 1e-6
+      let honest = (0..<5).map { _ in Vector((0..<50).map { _ in scale * generator.normal() }) }
+      let center = mean(of: honest)
+      let variance = honest.map { $0.distance(to: center) * $0.distance(to: center) }.reduce(0, +) / 5
+      total = 0.98 * total + 1
+      recent += (variance - recent) / total
+      let error = aggregate(honest + [extreme(), extreme()], f: 2, tensors: [1, 9, 40], updating: &memory)
+        .distance(to: center)
+      #expect(error <= 2 * variance.squareRoot() + 0.1 * (10 * recent).squareRoot())
+      #expect(error * error <= kappa * max(variance, recent))
+      #expect(memory.vectors.allSatisfy { $0.isFinite })
     }
+  }
+
+  /// In each step, one of five honest workers changes element 0. Only the attackers change element 1.
+  @Test func anElementMovesOnlyIfMoreThanFSendersChangeIt() {
+    var generator = SeededGenerator(seed: 7)
+    var memory = RuleMemory()
+    var sums = Vector(repeating: 0, count: 52)
+    for step in 0..<500 {
+      let inputs = (0..<7).map { sender in
+        Vector([sender == step % 5 ? 1 : 0, sender < 5 ? 0 : 1] + (0..<50).map { _ in 0.3 * generator.normal() })
+      }
+      sums = sums.adding(1, times: aggregate(inputs, f: 2, updating: &memory))
+    }
+    #expect(abs(sums[0] / 500 - 1 / 7) < 0.03, "\(sums)")
+    #expect(sums[1] == 0)
+  }
+
+  /// An attacker that has long sent the median has small usual distances, and so the full weight.
+  @Test(arguments: [1, 7, 100, 1e18, 1e25, 3e38] as [Float])
+  func keepingQuietBuysNoLargeStep(size: Float) throws {
+    var generator = SeededGenerator(seed: 8)
+    var memory = RuleMemory()
+    func step(lead: Float) throws -> Vector {
+      let honest = (0..<3).map { _ in Vector((0..<100).map { _ in 1e3 * generator.normal() }) }
+      let forged = coordinatewiseMedian(of: honest).adding(lead, times: Vector([1] + Array(repeating: 0, count: 99)))
+      _ = aggregate(honest + [forged], f: 1, updating: &memory)
+      return try #require(memory.lastingDeviations(of: [3]))[0]
+    }
+    let before = try (0..<200).map { _ in try step(lead: 0) }[199]
+    // An honest worker's usual distance is about 1e4. The root of 1 / 0.02 is 7.1.
+    #expect(try step(lead: min(1e4 * size, 3e38)).distance(to: before) < 7.1e4)
   }
 
   /// Honest inputs are pure noise, so the sum of all aggregates is the attackers' work.
   @Test func mostOfARepeatedShiftIsCorrected() {
     var generator = SeededGenerator(seed: 2)
-    var deviations: [Vector?] = []
+    var memory = RuleMemory()
     var guarded = Float(0)
     var plain = Float(0)
     let shifted = Vector(repeating: 0.8, count: 64)
     for _ in 0..<500 {
       let inputs = (0..<5).map { _ in Vector((0..<64).map { _ in generator.normal() }) } + [shifted, shifted]
-      let result = aggregate(inputs, deviations, f: 2)
-      deviations = result.deviations
-      guarded += result.vector.elements.reduce(0, +)
+      guarded += aggregate(inputs, f: 2, updating: &memory).elements.reduce(0, +)
       plain += MinimumDiameterAveraging().aggregate(inputs, tolerating: 2).vector.elements.reduce(0, +)
     }
     #expect(abs(guarded) < plain / 3, "\(guarded) and \(plain)")

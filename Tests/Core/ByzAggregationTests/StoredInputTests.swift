@@ -27,20 +27,19 @@ import Testing
       let found = rule.aggregate(quantized, tolerating: 1, in: context, updating: &ofQuantized)
       let expected = rule.aggregate(full, tolerating: 1, in: context, updating: &ofFull)
       #expect(found.vector.decoded == expected.vector, "\(entry.name)")
-      #expect(ofQuantized.lastingDeviations(of: 0..<7) == ofFull.lastingDeviations(of: 0..<7), "\(entry.name)")
+      #expect(ofQuantized.state?.vectors == ofFull.state?.vectors, "\(entry.name)")
     }
   }
 
-  @Test func onlyDeviationsThatNoCopySharesAreOverwritten() throws {
+  @Test func onlyDeviationsThatNoCopySharesAreOverwritten() {
     let rule = GuardedMinimumDiameterAveraging()
     let inputs = inputs()
-    func addresses(in memory: RuleMemory) -> [ObjectIdentifier]? {
-      memory.lastingDeviations(of: 0..<7)?.map { ObjectIdentifier($0) }
-    }
+    func addresses(in memory: RuleMemory) -> [ObjectIdentifier] { memory.vectors.map { ObjectIdentifier($0) } }
     func norms(in memory: RuleMemory) -> [Double]? { memory.lastingDeviations(of: 0..<7)?.map(\.norm) }
     var memory = RuleMemory()
     _ = rule.aggregate(inputs, tolerating: 2, in: context, updating: &memory)
-    let first = try #require(addresses(in: memory))
+    let first = addresses(in: memory)
+    #expect(first.count == 14)
     var copy = memory
     let copied = rule.aggregate(inputs, tolerating: 2, in: context, updating: &copy)
     #expect(norms(in: memory) != norms(in: copy))
@@ -48,7 +47,7 @@ import Testing
     let overwritten = rule.aggregate(inputs, tolerating: 2, in: context, updating: &memory)
     #expect(addresses(in: memory) == first)
     #expect(overwritten.vector == copied.vector)
-    #expect(memory.lastingDeviations(of: 0..<7) == copy.lastingDeviations(of: 0..<7))
+    #expect(memory.vectors == copy.vectors)
     #expect(norms(in: memory) == norms(in: copy))
   }
 }

@@ -107,7 +107,9 @@ WRONG = [
     ({"seed": -1}, "seed must be an integer from 0"),
     ({"threads": 0}, "threads must be from 1"),
     ({"previous": np.zeros(999)}, "previous differs"),
-    ({"deviations": np.zeros((1, 999), np.float32)}, "deviations must be a writable float32 array"),
+    ({"memory": np.zeros((1, 999), np.float32)}, "memory must be a dictionary"),
+    ({"memory": {0: np.zeros(2, np.float32)}}, "is not from vectors of this size"),
+    ({"memory": {}, "senders": "aa"}, "senders must have another name for each"),
     ({"vectors": []}, "there are no vectors"),
     ({"vectors": np.zeros((3, 0))}, "no elements"),
     ({"vectors": np.zeros(3)}, "matrix of shape"),
@@ -347,13 +349,33 @@ class Aggregation(unittest.TestCase):
     def test_adapters_remember_lasting_deviations_by_client(self):
         x = np.random.default_rng(1).normal(size=(3, 4, 6)).astype(np.float32)
         rounds = Rounds("guarded-mda", 1, (), np.asarray, self.fail)
-        deviations = np.zeros((4, 6), np.float32)
+        memory = {}
         for seed, vectors in enumerate(x):
-            expected = byzsgd.aggregate(vectors, "guarded-mda", 1, deviations=deviations)
+            expected = byzsgd.aggregate(vectors, "guarded-mda", 1, memory=memory)
             models = {client: ({"weight": vectors[client]}, True) for client in np.roll(range(4), seed)}
             combined = rounds.combine({"weight": np.zeros(6, np.float32)}, models, seed)
             np.testing.assert_array_equal(combined["weight"], expected)
         self.assertFalse(np.array_equal(expected, byzsgd.aggregate(x[-1], "guarded-mda", 1)))
+
+    def test_the_memory_follows_the_senders(self):
+        x = np.random.default_rng(1).normal(size=(5, 4, 7)).astype(np.float32)
+        by_index = {}
+        by_name = {}
+        for turn, vectors in enumerate(x):
+            order = np.roll(range(4), turn)
+            expected = byzsgd.aggregate(vectors, "guarded-mda", 1, memory=by_index)
+            found = byzsgd.aggregate(
+                vectors[order], "guarded-mda", 1, memory=by_name, senders=["abcd"[i] for i in order]
+            )
+            np.testing.assert_allclose(found, expected, atol=1e-5)
+        self.assertEqual(sorted(by_name), list("abcd"))
+
+    def test_each_layer_has_its_own_allowance(self):
+        """MDA gives 0.5 and the clamp 1. The second layer needs none of its large allowance."""
+        rows = np.float32([[0, -100], [1, 100], [900, 0]])
+        by_layer = byzsgd.aggregate([np.split(row, 2) for row in rows], "guarded-mda", 1)
+        np.testing.assert_allclose(by_layer, [[0.9], [0]], rtol=1e-6)
+        np.testing.assert_allclose(byzsgd.aggregate(rows, "guarded-mda", 1), [0.5, 0], rtol=1e-6)
 
     def test_many_vectors(self):
         x = np.random.default_rng(1).normal(size=(5_001, 2))

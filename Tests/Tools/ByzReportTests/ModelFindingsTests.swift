@@ -141,10 +141,9 @@ private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation 
     #expect(try findingsOfApp([alternating, alternating, alternating]) == [])
   }
 
-  @Test func aSuppressedTensorComesWithARuleAndItsRisk() {
+  @Test func aSuppressedTensorComesWithARemedy() {
     let sentence = Finding.suppressedTensor(name: "table", discarded: 0.9).sentence
-    #expect(sentence.contains("training.aggregation: caf or mda"))
-    #expect(sentence.hasSuffix("attackers may then do more harm"))
+    #expect(sentence.hasSuffix("keep that tensor at the sites with local="))
   }
 
   @Test func classesHaveTheirNames() throws {

@@ -123,6 +123,7 @@ package struct ProtocolConfiguration: Sendable {
     var generator = SeededGenerator(seed: seed, path: [RandomPurpose.aggregation, UInt64(step)])
     var context = AggregationContext(
       seed: generator.next(), senders: senders.map(\.index), threads: resources.threads())
+    context.tensorSizes = tensors.map(\.count)
     context.distanceCache = resources.distanceCache
     if hasCustomRule { context.step = facts(of: step, model: model ?? Vector(repeating: 0, count: dimension)) }
     return context

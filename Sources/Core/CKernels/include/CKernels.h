@@ -169,12 +169,37 @@ struct byz_guard {
 // Corrects the aggregate `center` by the workers' past deviations, for the rule `guarded-mda`. In each coordinate, the
 // "middle" is the range of the values that remain without the `dropped` smallest and the `dropped` largest.
 //
-//     mean   = the sum of share * deviation in index order, clamped to the middle of the deviations
-//     result = center + weight * mean, clamped to the middle of the rows
+//     wanted  = center + weight * (the sum of share * deviation, in index order)
+//     clamped = wanted, clamped to the middle of the rows
+//     excess  = wanted - clamped, which may be infinite
 //
-// Operations are floats. `scratch` is as in byz_median_by_network.
+// Operations are floats. `excess` may replace `center`. `scratch` is as in byz_median_by_network.
 void byz_guard_center(
-  enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, float *result);
+  enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, float *clamped,
+  float *excess);
+
+// A step of a running mean of squared distances: squares = (1 - share) * previous + share * (row - center)^2, for a
+// share from 0.01 to 1. `previous` and `next` have a bfloat16 for each element. `next` gets the squares, rounded
+// towards zero; it may replace `previous`, or be NULL.
+struct byz_distance_update {
+  const float *row, *center;
+  const void *previous;
+  float share;
+  float *squares;
+  void *next;
+};
+
+// Returns the sum of the squares. One that overflows is stored as the largest finite number, but makes the sum
+// infinite. A distance below 2^-56, and a previous square below 2^-120, count as zero.
+//
+// Operations are floats. Coordinate i is added to sum i modulo 16, and these sums are added in order, as doubles.
+double byz_update_distances(enum byz_instructions instructions, struct byz_distance_update update, size_t length);
+
+// Limits the magnitude of each element of `excess` to the root of the (`dropped` + 1)-th largest of the `count` rows of
+// `squares`. `network` is as for byz_fold_middle, and `scratch` as in byz_median_by_network.
+void byz_limit_excess(
+  enum byz_instructions instructions, struct byz_network network, const float *const *squares, size_t count,
+  size_t dropped, size_t length, void *scratch, float *excess);
 
 // A worker's deviation is a decaying sum of the differences between its vectors and the aggregates. The new deviation
 // is weight * (row - aggregate) + decay * deviation. Operations are on floats, and one that overflows gives the largest

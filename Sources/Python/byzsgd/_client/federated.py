@@ -17,6 +17,8 @@ from .vectors import listed
 if TYPE_CHECKING:
     from .._roles import Roles
 
+    Arrays = dict[Any, NDArray[Any]]
+
 
 class Rounds:
     """Combines the models that clients have trained, with a rule that tolerates Byzantine clients.
@@ -42,8 +44,8 @@ class Rounds:
         # The role of each array of the global model, by name.
         self._assigned: dict[Any, str] = {}
         self._previous: Any = None
-        # The lasting deviations of the clients of the last round, by name. Others start again from zero.
-        self._deviations: dict[Any, NDArray[Any]] = {}
+        # What the rule remembers of the clients of the last round, by name. Others start anew.
+        self._memory: dict[Any, NDArray[Any]] = {}
         self._has_warned = False
         # The fewest models that the rule permits.
         self.needed = 1
@@ -110,7 +112,7 @@ class Rounds:
                 self._warn(f"The model of client {client} is ignored: {error}")
         n = len(clients)
         try:
-            changes = split(self._aggregate(vectors[:n], clients, seed), trained)
+            changes = self._aggregate([split(row, trained) for row in vectors[:n]], clients, seed)
         except ValueError as error:
             self._warn(f"The global model stays as it is: {error}")
             return last
@@ -122,20 +124,24 @@ class Rounds:
             for name, array in last.items()
         }
 
-    def _aggregate(self, vectors: NDArray[Any], clients: list[Any], seed: int) -> NDArray[Any]:
+    def _aggregate(self, changes: list[Arrays], clients: list[Any], seed: int) -> Arrays:
         """The rule's result for the changes of the trained arrays, with its memory of earlier rounds."""
-        if self._previous is not None and len(self._previous) != vectors.shape[1]:
+        if changes and self._previous is not None and shapes(self._previous) != shapes(changes[0]):
             self._previous = None
-            self._deviations = {}  # A new model.
-        deviations = np.zeros_like(vectors)
-        for row, client in zip(deviations, clients):
-            row[:] = self._deviations.get(client, 0)
+            self._memory = {}  # A new model.
+        roles = {name: role for name, role in self._assigned.items() if role == TRAINED}
         self._previous = byzsgd.aggregate(
-            vectors, seed=seed, previous=self._previous, deviations=deviations, **self._options
+            changes,
+            seed=seed,
+            previous=self._previous,
+            memory=self._memory,
+            senders=clients,
+            roles=roles,
+            **self._options,
         )
         self._warn_of_average(len(clients))
-        self._deviations = {client: row for client, row in zip(clients, deviations) if row.any()}
-        return self._previous
+        self._memory = {client: self._memory[client] for client in clients if client in self._memory}
+        return dict(self._previous)
 
     def _warn_of_average(self, n: int) -> None:
         """Warns once if the rule has merely averaged n models."""
@@ -170,6 +176,10 @@ class Rounds:
 
 def size(arrays: dict[Any, NDArray[Any]]) -> int:
     return sum(array.size for array in arrays.values())
+
+
+def shapes(arrays: Arrays) -> dict[Any, tuple[int, ...]]:
+    return {name: array.shape for name, array in arrays.items()}
 
 
 def flatten(changes: dict[Any, NDArray[Any]], names: Collection[Any], vector: NDArray[Any]) -> None:

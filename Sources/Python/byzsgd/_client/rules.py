@@ -7,7 +7,7 @@ import functools
 import json
 import operator
 import warnings
-from collections.abc import Iterable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -18,8 +18,6 @@ from .vectors import Vectors
 
 if TYPE_CHECKING:
     from typing import Union
-
-    from numpy.typing import NDArray
 
     from .._roles import Roles
     from .vectors import Floats
@@ -41,7 +39,8 @@ def aggregate(
     before: PreAggregations = (),
     seed: int = 0,
     previous: Any = None,
-    deviations: NDArray[np.float32] | None = None,
+    memory: dict[Any, Any] | None = None,
+    senders: Iterable[Hashable] | None = None,
     threads: int = 1,
     roles: Roles | None = None,
 ) -> Any:
@@ -62,9 +61,9 @@ def aggregate(
             lists them.
         seed: For `bucketing`, which draws its buckets.
         previous: The previous aggregate in the form of a vector, for `centered-clipping`.
-        deviations: The memory of `guarded-mda`, which the call updates: a float32 array with a row for the sender of
-            each vector, and a column for each trained element. Start with zeros. Without it, the rule sees only this
-            round.
+        memory: A dictionary in which `guarded-mda` remembers each sender. Start with `{}`, and pass the same one in
+            each round. Without it, the rule sees only this round.
+        senders: For `memory`, a name for the sender of each vector. By default, it is the vector's index.
         threads: The maximum number of threads. It does not change the result.
         roles: For models: the module, the result of `byzsgd.roles`, or a list with the role of each layer. The rule
             combines the trained layers. Local ones are omitted, or None in a list, and all others are medians. By
@@ -103,22 +102,20 @@ def aggregate(
     seed = _integer(seed, "seed", MAX_SEED)
     threads = _integer(threads, "threads")
     previous = previous if previous is None else inputs.layers(previous, "previous")
-    shape = len(inputs.rows), inputs.dimension
-    if deviations is not None and not (
-        isinstance(deviations, np.ndarray)
-        and (deviations.dtype, deviations.shape) == (np.float32, shape)
-        and deviations.flags.carray
-    ):
-        raise ValueError(f"deviations must be a writable float32 array of shape {shape} in C order")
-    # No coordinate-wise rule has deviations.
-    apart = spelled in _coordinatewise()
-    memory = None if deviations is None or apart else deviations.ctypes.data
+    histories = {} if memory is None else _histories(memory, senders, inputs)
+    if not spelled.startswith(b"guarded-mda"):
+        histories = {}
+    pointers = _pointers(list(histories.values())) if histories else None
+    sizes = np.array([inputs.rows[0][key].size for key in inputs.trained], np.intp)
 
     def call(rows: list[Floats], previous: Floats | None) -> Floats:
         start = None if previous is None else previous.ctypes.data
-        return _call("aggregate", rows, spelled, tolerated, seed, start, memory, threads)
+        tensors = sizes.ctypes.data, len(sizes)
+        return _call("aggregate", rows, spelled, tolerated, seed, start, pointers, *tensors, threads)
 
-    result = inputs.map(call, _median, previous, apart=apart)
+    result = inputs.map(call, _median, previous, apart=spelled in _coordinatewise())
+    if memory is not None:
+        memory.update(histories)
     if roles is None and inputs.may_hide_statistics:
         warnings.warn(UNNAMED, stacklevel=2)
     if f is None and (warning := _plain_average_warning(spelled, len(inputs.rows))):
@@ -126,8 +123,24 @@ def aggregate(
     return result
 
 
+def _histories(memory: dict[Any, Any], senders: Iterable[Hashable] | None, inputs: Vectors) -> dict[Any, Floats]:
+    """For the sender of each vector, the array in which the library remembers it."""
+    if not isinstance(memory, dict):
+        raise ValueError(f"memory must be a dictionary, which is empty at first, not {type(memory).__name__}")
+    count = len(inputs.rows)
+    names = list(range(count) if senders is None else senders)
+    if len(names) != count or len(set(names)) != count:
+        raise ValueError(f"senders must have another name for each of the {count} vectors, not {names!r}")
+    shape = (2 * inputs.dimension + 1,)
+    histories = {name: memory[name] if name in memory else np.zeros(shape, np.float32) for name in names}
+    for name, row in histories.items():
+        if not (isinstance(row, np.ndarray) and (row.dtype, row.shape) == (np.float32, shape) and row.flags.carray):
+            raise ValueError(f"memory[{name!r}] is not from vectors of this size; start another model with {{}}")
+    return histories
+
+
 def _median(rows: list[Floats]) -> Floats:
-    return _call("aggregate", rows, b"median", 0, 0, None, None, 1)
+    return _call("aggregate", rows, b"median", 0, 0, None, None, None, 0, 1)
 
 
 def plain_average_warning(rule: Specification, before: PreAggregations, n: int) -> str | None:
@@ -295,19 +308,34 @@ def _library() -> ctypes.CDLL:
     text = ctypes.c_char_p
     vectors = (pointer, size, size)
     answer = (pointer, size)
-    loaded.byzsgd_aggregate.argtypes = [*vectors, text, size, ctypes.c_uint64, pointer, pointer, size, pointer, *answer]
+    memory = (pointer, pointer)
+    tensors = (pointer, size)
+    loaded.byzsgd_aggregate.argtypes = [
+        *vectors,
+        text,
+        size,
+        ctypes.c_uint64,
+        *memory,
+        *tensors,
+        size,
+        pointer,
+        *answer,
+    ]
     loaded.byzsgd_attack.argtypes = [*vectors, text, size, size, text, ctypes.c_uint64, pointer, *answer]
     loaded.byzsgd_catalogue.argtypes = [size, size, size, text, *answer]
     return loaded
+
+
+def _pointers(rows: list[Floats]) -> ctypes.Array[ctypes.c_void_p]:
+    return (ctypes.c_void_p * len(rows))(*(row.ctypes.data for row in rows))
 
 
 def _call(function: str, rows: list[Floats], *arguments: object) -> Floats:
     """The vector that a function of the library computes from others of the same length."""
     result = np.empty_like(rows[0])
     reason = ctypes.create_string_buffer(1 << 12)
-    pointers = (ctypes.c_void_p * len(rows))(*(row.ctypes.data for row in rows))
     status = getattr(_library(), f"byzsgd_{function}")(
-        pointers, len(rows), len(result), *arguments, result.ctypes.data, reason, len(reason)
+        _pointers(rows), len(rows), len(result), *arguments, result.ctypes.data, reason, len(reason)
     )
     if status:
         raise ValueError(reason.value.decode(errors="replace"))

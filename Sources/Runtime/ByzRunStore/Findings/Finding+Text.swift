@@ -16,8 +16,7 @@ extension Finding {
       return "the last evaluation gave no finite \(data) loss; the first gave \(readable(initial))"
     case .suppressedTensor(let name, let discarded):
       return "the rule discarded \(percent(discarded)) of some workers' updates of \(name.sanitized), in coordinates "
-        + "that few workers change; training.aggregation: caf or mda keeps such updates, but attackers may then do "
-        + "more harm"
+        + "that few workers change; if each site has rows of its own, keep that tensor at the sites with local="
     case .identicalUpdates(let workers):
       return "\(shortList(workers.map(\.description))) sent identical updates in most steps"
     case .differingEvaluations(let metric, let round, let lowest, let highest):
