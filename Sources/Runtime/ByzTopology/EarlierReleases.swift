@@ -40,7 +40,7 @@ package enum EarlierReleases {
   /// Newest first. Each entry has the defaults in which it differs from the one before it. A release has several
   /// entries if a default applied only to some of its runs.
   private static let releases: [(format: Int, defaults: [String])] = [
-    (unmarkedFormat, []),
+    (unmarkedFormat, ["servers.byzantine=0", "workers.byzantine=0"]),
     (firstFormat, ["quorum.linger_ms=3000"]),
     (firstFormat, ["training.momentum.coefficient=0.9"]),
   ]

@@ -36,7 +36,7 @@ package func sha256(ofFileAt path: String) throws(Failure) -> [UInt8] {
 
 extension Topology {
   /// The field `format` of the topologies that this release stores. `EarlierReleases` says when to raise it.
-  package static let formatVersion = 4
+  package static let formatVersion = 5
 
   static let formats = EarlierReleases.firstFormat...formatVersion
 

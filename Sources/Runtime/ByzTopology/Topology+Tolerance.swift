@@ -34,6 +34,12 @@ extension Topology {
     obstacleToLiars(of: role) == nil ? quorums.group(of: role).byzantine : 0
   }
 
+  /// How many nodes of each role may lie, as a line for the start of a run.
+  package var toleranceLine: String {
+    let counts = [Role.server, .worker].map { "\(maxLiars(of: $0)) of \(quorums.group(of: $0).count)" }
+    return "tolerated attackers: servers \(counts[0]), workers \(counts[1])"
+  }
+
   /// Why no node of `role` may lie, although the topology declares that some may be Byzantine; nil if they may.
   package func obstacleToLiars(of role: Role) -> String? {
     let declared = quorums.group(of: role).byzantine

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: byzsgd-joint-run-b6c4fb4d-743a3e1d
+  name: byzsgd-joint-run-b6c4fb4d-042fc458
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha}
 immutable: true
 data:
@@ -11,7 +11,7 @@ data:
 
     raise SystemExit('this must not run')
   topology.yaml: |
-    format: 4
+    format: 5
     name: Joint_Run
     run_id: null
     seed: 1
@@ -182,7 +182,7 @@ spec:
       volumes:
       - name: topology
         configMap:
-          name: byzsgd-joint-run-b6c4fb4d-743a3e1d
+          name: byzsgd-joint-run-b6c4fb4d-042fc458
           items:
           - {key: program..helper.py, path: program/helper.py}
           - {key: program..program.py, path: program/program.py}
@@ -289,7 +289,7 @@ spec:
       volumes:
       - name: topology
         configMap:
-          name: byzsgd-joint-run-b6c4fb4d-743a3e1d
+          name: byzsgd-joint-run-b6c4fb4d-042fc458
           items:
           - {key: program..helper.py, path: program/helper.py}
           - {key: program..program.py, path: program/program.py}

@@ -221,9 +221,8 @@ class Runs(Directory):
         with mock.patch.dict(sys.modules, modules):
             byzsgd.launch(SMALL)
         self.assertTrue(any(lines[-1].startswith("step ") for lines in shown), shown)
-        self.assertRegex(
-            "\n".join(shown[-1]), r"\Awarning: one server .*\nwarning: .* plain average.*\ncompleted: 20 steps in .*\Z"
-        )
+        start = r"\Awarning: one server .*\nwarning: .* plain average.*\ntolerated attackers: servers 0 of 1, .*\n"
+        self.assertRegex("\n".join(shown[-1]), start + r"completed: 20 steps in .*\Z")
 
     def test_an_interrupt(self):
         """The nodes save their state, and the exception has the call that continues the run."""

@@ -26,12 +26,17 @@ package struct Quorums: Hashable, Sendable {
     servers: (count: Int, byzantine: Int), workers: (count: Int, byzantine: Int),
     serverQuorum: Int? = nil, workerQuorum: Int? = nil, in kind: ProtocolKind = .paper
   ) {
-    let trusted = servers.count == 1 && servers.byzantine == 0 && kind != .synchronous
+    let trusted = Self.awaitsAllWorkers(servers: servers, in: kind)
     self.init(
       servers: Group(count: servers.count, byzantine: servers.byzantine, quorum: serverQuorum),
       workers: Group(
         count: workers.count, byzantine: workers.byzantine,
         quorum: workerQuorum ?? (trusted ? workers.count : nil)))
+  }
+
+  /// Whether these servers wait for all workers by default.
+  package static func awaitsAllWorkers(servers: (count: Int, byzantine: Int), in kind: ProtocolKind) -> Bool {
+    servers.count == 1 && servers.byzantine == 0 && kind != .synchronous
   }
 
   /// The same quorums with `quorum.workers: all`.

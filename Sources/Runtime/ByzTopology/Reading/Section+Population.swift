@@ -18,7 +18,10 @@ struct PopulationValues {
   static let counts = 1...1000
 
   let count: Int
-  let byzantine: Int
+  /// Nil if the field is omitted.
+  let byzantine: Int?
+  /// The field `byzantine`, which errors cite.
+  let bound: Field
   /// The entries of `nodes`, in order; empty if `count` is given.
   let listing: [ListedNode]
   /// The field that errors about the number of nodes cite.
@@ -30,7 +33,8 @@ struct PopulationValues {
     let counted = section["count"]
     let bound = section["byzantine"]
     let listed = section["nodes"]
-    byzantine = bound.integer(in: 0...PopulationValues.counts.upperBound, defaultValue: 0)
+    self.bound = bound
+    byzantine = bound.value.map { _ in bound.integer(in: 0...PopulationValues.counts.upperBound, defaultValue: 0) }
     citedField = bound.origin.isOption && bound.value != nil ? bound : listed.value == nil ? counted : listed
     if listed.value == nil {
       listing = []

@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzProtocol
 import ByzSchema
 import ByzText
@@ -14,14 +15,22 @@ struct QuorumValues {
     fields.read(Section(checkpoint, known: fields.map(\.key)), into: &settings)
   }
 
-  func quorums(servers: PopulationValues, workers: PopulationValues) -> Quorums {
+  /// - Parameter rule: decides an omitted `workers.byzantine`.
+  func quorums(servers: PopulationValues, workers: PopulationValues, rule: any AggregationRule) -> Quorums {
     func given(_ key: String) -> Int? {
       section[key].value.map { _ in section[key].integer(in: PopulationValues.counts, defaultValue: 1) }
     }
     let word = section["workers"].value?.text.flatMap { Int($0) == nil ? $0 : nil }
     if let word, word != "all" { section["workers"].report("must be a number or all, not '\(word.shown())'") }
+    let byzantineServers = servers.byzantine ?? Quorums.maxByzantine(ofServers: servers.count, in: settings.kind)
+    let byzantineWorkers =
+      workers.byzantine
+      ?? Quorums.maxByzantine(
+        ofWorkers: workers.count, under: rule,
+        awaitingAll: word == "all"
+          || Quorums.awaitsAllWorkers(servers: (servers.count, byzantineServers), in: settings.kind))
     let quorums = Quorums(
-      servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine),
+      servers: (servers.count, byzantineServers), workers: (workers.count, byzantineWorkers),
       serverQuorum: given("servers"), workerQuorum: word == nil ? given("workers") : nil, in: settings.kind
     ).numbered(servers: servers.indices, workers: workers.indices)
     return word == "all" ? quorums.awaitingAllWorkers : quorums
@@ -38,7 +47,12 @@ struct QuorumValues {
         case .workerQuorum: section["workers"]
         case .rule: training.section["aggregation"]
         }
-      citedField.reportViolation(violation.sentence)
+      // A stated quorum may not fit the default.
+      let role: Role = [.servers, .serverQuorum].contains(violation.subject) ? .server : .worker
+      let bound = quorums.group(of: role).byzantine
+      let isDefault = bound > 0 && (role == .server ? servers : workers).byzantine == nil
+      let cause = isDefault ? " (\(role.rawValue)s.byzantine is \(bound) unless you state another number)" : ""
+      citedField.reportViolation(violation.sentence + cause)
     }
   }
 }

@@ -93,7 +93,7 @@ extension Topology {
     let security = SecurityValues(root[.security])
     let kind = root[.protocol].choice(of: ProtocolKind.self) ?? .agreed
     let quorum = QuorumValues(root[.quorum], checkpoint: root[.checkpoint], in: kind)
-    let quorums = quorum.quorums(servers: servers, workers: workers)
+    let quorums = quorum.quorums(servers: servers, workers: workers, rule: training?.rule ?? Average())
     var faults = FaultValues(root[.faults], options: faultOptions, directory: directory)
     let launch = LaunchSettings(root[.launch])
     let schedule = ScheduleValues(root[.simulation])
@@ -126,6 +126,12 @@ extension Topology {
       }
     }
     training.check(forFlowerApp: isApp)
+    let hasRule = training.section["aggregation"].value != nil
+    if isApp, !hasRule, workers.byzantine == nil, quorums.workers.byzantine > 0 {
+      workers.bound.reportMissing(
+        "0 to trust all workers and get the model of Flower's FedAvg, or up to \(quorums.workers.byzantine) to "
+          + "withstand that many with a robust rule")
+    }
     PopulationValues.checkAddresses(listing)
     let chosenSecurity = security.check(listing, of: quorums)
     try problems.throwIfAny()
@@ -137,9 +143,7 @@ extension Topology {
     self.launch = launch
     self.runID = runID
     hasFirstFormat = format == EarlierReleases.firstFormat
-    if isApp, quorums.workers.byzantine == 0, training.section["aggregation"].value == nil {
-      rule = FederatedAveraging()
-    }
+    if isApp, !hasRule, quorums.workers.byzantine == 0 { rule = FederatedAveraging() }
     leftToProgram = Set(ProgramDefault.allCases).filter { !tree.holds($0.rawValue.components(separatedBy: ".")[...]) }
     let hasShortForm = training.section["momentum"].value.map { $0.entries == nil } ?? false
     if hasShortForm { leftToProgram.remove(.momentumCoefficient) }

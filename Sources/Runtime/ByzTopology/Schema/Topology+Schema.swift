@@ -105,9 +105,9 @@ extension Topology {
       "count": .integer(in: PopulationValues.counts).described(
         "The number of \(name)s, unless `nodes` lists them. All nodes must agree on it."),
       "byzantine": .integer(in: 0...PopulationValues.counts.upperBound).described(
-        "How many \(name)s may attack or fail (\(bound)). If more do, nothing is guaranteed. All nodes must agree "
-          + "on it.",
-        defaultValue: 0),
+        "How many \(name)s may attack or fail (\(bound)). If more do, nothing is guaranteed. By default, it is "
+          + "[the most that the run can tolerate](../concepts/quorums.md#how-many-nodes-you-need). All nodes must "
+          + "agree on it."),
       "nodes": .items(placements).described(
         "The [list of the \(name)s](#list-of-nodes) with their hosts and keys, instead of `count`."),
     ]).described(

@@ -44,20 +44,22 @@ package struct TopologyTemplate: Sendable {
   ///   - hosts: the hosts as ssh knows them, `HOST` or `USER@HOST`.
   ///   - servers: n_ps; nil for the number that suits the hosts.
   ///   - workers: n_w.
-  ///   - byzantineServers: nil for the most that the default protocol permits, (n_ps - 1) / 3, and 2 at most.
-  ///   - byzantineWorkers: nil for the most that the protocol and the rule permit, (n_w - 1) / 3, and 64 at most.
+  ///   - byzantineServers: nil for the most that the default protocol permits.
+  ///   - byzantineWorkers: nil for the most that the default rule permits.
   package init(
     hosts: [String], servers: Int? = nil, workers: Int, byzantineServers: Int? = nil, byzantineWorkers: Int? = nil
   ) {
     let declared = byzantineServers.map { min(max($0, 0), PopulationValues.counts.upperBound) }
     let minServers = declared.map { Self.kind(tolerating: $0).minServers(tolerating: $0) } ?? 0
     let servers = servers ?? max(minServers, Self.serverCount(forHosts: hosts.count))
+    let maxCount = PopulationValues.counts.upperBound
+    let rule = GuardedMinimumDiameterAveraging()
     self.hosts = hosts
     self.servers = servers
     self.workers = workers
-    self.byzantineServers = byzantineServers ?? min(max(0, (servers - 1) / 3), Quorums.maxByzantineForAgreement)
+    self.byzantineServers = byzantineServers ?? Quorums.maxByzantine(ofServers: min(servers, maxCount), in: .agreed)
     self.byzantineWorkers =
-      byzantineWorkers ?? min(max(0, (workers - 1) / 3), MinimumDiameterAveraging.maxByzantine)
+      byzantineWorkers ?? Quorums.maxByzantine(ofWorkers: min(workers, maxCount), under: rule, awaitingAll: false)
   }
 
   /// One server for each host, and five for a single one. More than eight would tolerate no further Byzantine server.

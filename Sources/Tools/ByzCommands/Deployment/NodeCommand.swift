@@ -294,6 +294,7 @@ struct NodeCommand: Command {
         logger.warning("\(warning)")
       }
     }
+    logger.info("\(topology.toleranceLine)")
     for warning in topology.warnings { logger.warning("\(warning)") }
     return logger
   }

@@ -104,7 +104,7 @@ extension RunLaunch {
       !tried.results.hasProblems, "no node was started, because some hosts cannot run theirs:\n\(tried.results)")
     if tried.results.isNotable && !options.terminal.quiet { note("\(tried.results)") }
     let directory = try openDirectory(for: topology)
-    let display = options.terminal.display(for: topology)
+    let display = options.terminal.displayAtStart(of: topology)
     try directory.prepare(for: topology, record)
     options.hosts.reach.remember(for: record, of: topology)
     let nodeGroup = try RemoteNodes(

@@ -259,7 +259,7 @@ struct RunLaunch {
     }
     let directory = try openDirectory(for: topology)
     if let site { try directory.mark(asOfSite: site) }
-    let display = options.terminal.display(for: topology)
+    let display = options.terminal.displayAtStart(of: topology)
     let hostCount = Set(plan.nodes.compactMap { topology.nodes[$0]?.host }).count
     if hostCount > 1 {
       let advice = site == nil ? "pass --over ssh" : "accept with --site SITE/HOST on each"

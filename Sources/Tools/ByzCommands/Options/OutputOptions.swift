@@ -43,6 +43,13 @@ struct TerminalOptions: ParsableArguments {
     return display
   }
 
+  /// The same for a run that starts now. It also shows what the run tolerates.
+  func displayAtStart(of topology: Topology, isQuiet: Bool = false) -> Display {
+    let display = display(for: topology, isQuiet: isQuiet)
+    if !display.isQuiet { display.show(topology.toleranceLine) }
+    return display
+  }
+
   func report(_ summary: RunSummary, _ directory: RunDirectory) throws -> Int32 {
     try summary.print(asJSON: json, directory: directory)
     return summary.outcome.exitStatus

@@ -48,7 +48,7 @@ struct SimulateCommand: Command {
       hasLauncher: launcher.launchedBy != nil)
     try requireSimulable(topology.training.steps, of: "\(path): training.steps")
     let directory = try destination.directory(for: topology)
-    let display = terminal.display(for: topology, isQuiet: trace)
+    let display = terminal.displayAtStart(of: topology, isQuiet: trace)
     if topology.model.loop.needsOwnProcess {
       display.show(
         "the program has its own training loop: each of the \(topology.quorums.workers.count) workers needs a Python "
