@@ -59,7 +59,7 @@ extension Action {
     case .report(.inputs(let step, _)): step
     case .save(let checkpoint): checkpoint.step
     case .schedule, .notify, .warn, .persistGenerations, .enter, .keepCheckpoint, .keepSharedCheckpoints,
-      .persistSigningLimit, .persistStatement, .persistResult, .convict, .reject, .finish:
+      .persistSigningLimit, .persistStatement, .persistResult, .convict, .reject, .finish, .adjustLabels:
       nil
     }
   }

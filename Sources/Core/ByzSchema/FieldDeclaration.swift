@@ -89,11 +89,11 @@ extension FieldDeclaration {
   ///   - name: returns the current name; nil omits the field.
   ///   - take: sets the property from a name.
   package static func choice(
-    _ key: String, of names: [String], scope: DigestScope = .local, _ meaning: String,
+    _ key: String, of names: [String], scope: DigestScope = .local, hasFixedDefault: Bool = true, _ meaning: String,
     name: @escaping @Sendable (Owner) -> String?, take: @escaping @Sendable (String, inout Owner) -> Void
   ) -> FieldDeclaration {
     FieldDeclaration(
-      key, scope: scope, meaning, schema: .choice(of: names), yaml: name,
+      key, scope: scope, meaning, schema: .choice(of: names), hasFixedDefault: hasFixedDefault, yaml: name,
       read: { field, owner in
         if let name = field.choice(of: names.map { ($0, $0) }) { take(name, &owner) }
       })

@@ -77,6 +77,8 @@ final class Gradients {
     }
   }
 
+  func adjustLabels(to reference: ClassShares) { thread.perform { $0.labels?.adjust(to: reference) } }
+
   func noteResult(of step: Int, draw: Int) { if draw == 0, pending?.step == step { pending = nil } }
 
   func noteLeaving() { pending = nil }

@@ -42,6 +42,8 @@ struct LocalSteps: GradientSource {
 
   var finalWarnings: [String] { source.finalWarnings }
 
+  var labels: LabelAdjuster? { source.labels }
+
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {
@@ -66,6 +68,7 @@ struct LocalSteps: GradientSource {
     var epsilon: Double?
     var trainingExamples: Int?
     var weight: Double?
+    var classShares: ClassShares?
     func result(_ gradient: Vector) -> GradientSample {
       var result = GradientSample(
         gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation)
@@ -73,6 +76,7 @@ struct LocalSteps: GradientSource {
       result.epsilon = epsilon
       result.trainingExamples = trainingExamples
       result.weight = weight
+      result.classShares = classShares
       return result
     }
     for local in 0..<count {
@@ -85,6 +89,7 @@ struct LocalSteps: GradientSource {
       epsilon = sample.epsilon ?? epsilon
       trainingExamples = sample.trainingExamples
       weight = sample.weight
+      classShares = sample.classShares
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)
       let gradient = clipping.update(gradient: sample.gradient, at: position)

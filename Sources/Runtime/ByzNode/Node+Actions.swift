@@ -41,6 +41,8 @@ extension Node {
       if lifecycle.isActive { try transmit(action) }
     case .computeGradient(let step, let draw, let poison, let work, let parameters):
       gradients?.compute(step: step, draw: draw, poison: poison, work: work, at: parameters, in: generation)
+    case .adjustLabels(let reference):
+      gradients?.adjustLabels(to: reference)
     case .schedule(let timer, let milliseconds):
       timers.schedule(timer, afterMilliseconds: milliseconds)
     case .report(let report):

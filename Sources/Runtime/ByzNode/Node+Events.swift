@@ -70,7 +70,7 @@ extension Node {
     case .gradient(let step, let draw, let sample, let requestedIn):
       gradients?.noteResult(of: step, draw: draw)
       guard lifecycle.isActive, requestedIn == generation || topology.protocolKind.reusesGradients else { return }
-      try pass(sample.event(step: step, draw: draw))
+      for event in sample.events(step: step, draw: draw) { try pass(event) }
     case .evaluated(let step, let evaluation):
       record.note(evaluation, step: step)
       if topology.training.keepsEvaluation(of: step) {

@@ -353,6 +353,8 @@ private struct ObservedSource: GradientSource {
   let source: any GradientSource
   let note: (Int, Vector, GradientSample) -> Void
 
+  var labels: LabelAdjuster? { source.labels }
+
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {

@@ -22,6 +22,7 @@ package struct TrainingAlone {
       $0.training.evaluateEvery = topology.training.steps
       // Their proposer could otherwise spoil the model with which the global one is compared.
       $0.training.publicExamples = nil
+      if topology.training.balance == .adjusted { $0.training.balance = .none }
     }
     self.workers = workers
   }

@@ -55,6 +55,12 @@ package enum EarlierReleases {
     zip(releases, assumptions).first { $0.0.format == unmarkedFormat }?.1 ?? []
   }
 
+  /// The value of an omitted `training.balance` in `format`, which depended on another field; nil for today's.
+  static func defaultBalance(of training: TrainingParameters, in format: Int) -> Balance? {
+    guard format <= unmarkedFormat else { return nil }
+    return training.publicExamples == nil ? Balance.none : .classes
+  }
+
   /// The assumption for a topology that is known to be a stored one.
   package static let unmarked = ["format=\(unmarkedFormat)"]
 

@@ -10,7 +10,14 @@ extension Topology {
   var balanceKey: String { training.publicExamples == nil ? "balance" : "public_examples" }
 
   /// Why this run cannot have that field, as a sentence; nil if it can.
-  var balanceProblem: String? { (training.balance == .classes ? balanceObstacle : nil) ?? publicExamplesObstacle }
+  var balanceProblem: String? { (training.balance == .none ? nil : balanceObstacle) ?? publicExamplesObstacle }
+
+  /// The value of an omitted `training.balance`. Where nobody may attack, workers need not show their class shares.
+  var defaultBalance: Balance {
+    if training.publicExamples != nil { return .adjusted }
+    let isUseful = quorums.workers.byzantine > 0 && !rule.isWeighted
+    return isUseful && with { $0.training.balance = .adjusted }.balanceObstacle == nil ? .adjusted : .none
+  }
 
   /// What `training.examples_per_round` costs a site, as a sentence; nil without that field.
   package var equalWorkCaveat: String? {
@@ -36,7 +43,8 @@ extension Topology {
       return "cannot be combined with training.privacy: examples of rare classes would be drawn more often than "
         + "epsilon assumes; leave out one of the two"
     }
-    guard drawsOwnBatches else { return nil }
+    let isLeftToScript = training.balance == .adjusted && training.publicExamples == nil && !isFlowerApp
+    guard drawsOwnBatches, !isLeftToScript else { return nil }
     return "\(isFlowerApp ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, and "
       + (training.publicExamples == nil ? "" : "let it add them to its data, and ")
       + "give its DataLoader a WeightedRandomSampler, as \(Self.nonIIDDataGuide) shows"

@@ -267,6 +267,8 @@ package struct GradientSample: Sendable {
   package let hasLeft: Bool
   /// The quality of the global model on the worker's own validation data, if it was measured.
   package var validation: Evaluation?
+  /// The shares of the worker's classes, if it adjusts its labels to the servers' reference.
+  package var classShares: ClassShares?
   /// How often the user's program has reset its optimizer since the previous sample.
   package var resets = 0
   /// New warnings from the user's program.
@@ -286,15 +288,18 @@ package struct GradientSample: Sendable {
   }
 
   /// The answer to a machine's request for this gradient.
-  package func event(step: Int, draw: Int) -> Event {
-    .gradient(step: step, draw: draw, gradient, loss: loss, weight: Float(weight ?? Double(trainingExamples ?? 1)))
+  package func events(step: Int, draw: Int) -> [Event] {
+    let weight = Float(weight ?? Double(trainingExamples ?? 1))
+    let shares = draw == 0 ? classShares.map(Event.classShares) : nil
+    return [shares, .gradient(step: step, draw: draw, gradient, loss: loss, weight: weight)].compactMap(\.self)
   }
 }
 
 /// Computes a worker's stochastic gradients.
 ///
-/// A source belongs to one worker of one run. Its mini-batches depend on (step, draw) alone. So a worker that restarts
-/// or skips steps computes the same gradients, and simulations are repeatable. Only private gradients never repeat.
+/// A source belongs to one worker of one run. Its mini-batches depend on (step, draw) and on `labels` alone. So a
+/// worker that restarts or skips steps computes the same gradients, and simulations are repeatable. Only private
+/// gradients never repeat.
 package protocol GradientSource {
   /// The gradient at `parameters` on one mini-batch.
   ///
@@ -323,6 +328,9 @@ package protocol GradientSource {
 
   /// Warnings from the user's program since its last gradient. The list is complete after `awaitEnd`.
   var finalWarnings: [String] { get }
+
+  /// Adjusts the labels of later gradients; nil if this source never does.
+  var labels: LabelAdjuster? { get }
 }
 
 extension GradientSource {
@@ -334,6 +342,9 @@ extension GradientSource {
 
   /// By default, there are none.
   package var finalWarnings: [String] { [] }
+
+  /// Nil by default.
+  package var labels: LabelAdjuster? { nil }
 
   /// The gradient at `parameters` on one mini-batch, without poison.
   package func gradient(at parameters: Vector, step: Int, draw: Int) throws -> GradientSample {

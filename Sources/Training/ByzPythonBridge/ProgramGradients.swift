@@ -52,6 +52,8 @@ final class ProgramGradients: DescendingSource {
 
   var finalWarnings: [String] { worker.finalWarnings }
 
+  var labels: LabelAdjuster? { worker.labels }
+
   private func payingOnce(for step: Int, draw: Int, _ compute: () throws -> GradientSample) throws -> GradientSample {
     guard draw == 0 else { return try compute() }
     if step == lastStep, let paidSample { return paidSample }

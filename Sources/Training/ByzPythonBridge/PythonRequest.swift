@@ -40,6 +40,11 @@ struct PythonRequest: Encodable {
   var privacy: PrivateRun?
   /// True if the worker must draw its classes equally often.
   var balancesClasses: Bool?
+  /// True if the program should count its classes, so that they can be adjusted.
+  var countsClasses: Bool?
+  /// The numbers of a `LabelAdjustment`, if there is one.
+  var classWeights: [Double]?
+  var logitOffsets: [Float]?
   /// The run's public examples: how many to draw, or the absolute path of their file.
   var publicCount: Int?
   var publicPath: String?

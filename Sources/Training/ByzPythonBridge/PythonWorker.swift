@@ -16,6 +16,8 @@ final class PythonWorker {
     let examples: [Int]?
     let trainingExamples: Int?
     let weight: Double?
+    /// By class of the model, if the request has asked for them, and the program can adjust its labels.
+    let classCounts, publicCounts: [Int]?
     let skippedExamples: Int?
     /// How often this process has reset the optimizer.
     let resets: Int?
@@ -32,6 +34,7 @@ final class PythonWorker {
       case loss, examples, validation, resets, warnings, epsilon, weight
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
       case isEpsilonUnknown = "is_epsilon_unknown", trainingExamples = "training_examples"
+      case classCounts = "class_counts", publicCounts = "public_counts"
     }
   }
 
@@ -40,6 +43,7 @@ final class PythonWorker {
   let model: PythonModel
   let index: Int
   private(set) var run: WorkloadRun
+  let labels: LabelAdjuster?
   private var validation: ValidationSchedule?
   /// The resets of the optimizer that the program has reported, and the process that did.
   private var reported = (resets: 0, start: 0)
@@ -59,6 +63,7 @@ final class PythonWorker {
     self.index = index
     self.run = run
     validation = run.validation
+    labels = LabelAdjuster(run.balance, hasPublicExamples: run.publicExamples != nil)
   }
 
   /// Makes the request for a gradient. If it includes a validation, that is no longer due.
@@ -71,7 +76,9 @@ final class PythonWorker {
       validates: draw == 0 && validation?.isDue(before: step) == true,
       state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
       reproducible: run.isReproducible ? true : nil, privacy: run.privacy,
-      balancesClasses: run.balance == .classes ? true : nil, publicCount: run.publicExamples?.count,
+      balancesClasses: run.balance == .classes || run.publicExamples != nil ? true : nil,
+      countsClasses: labels == nil ? nil : true, classWeights: labels?.adjustment?.weights,
+      logitOffsets: labels?.adjustment?.offsets, publicCount: run.publicExamples?.count,
       publicPath: run.publicExamples?.path.map {
         Confinement.location(of: "\(parentDirectory(of: model.program.path))/\($0)")
       },
@@ -119,6 +126,8 @@ final class PythonWorker {
     sample.trainingExamples = answer.trainingExamples.flatMap { 1...NumberBounds.maxValue ~= $0 ? $0 : nil }
     sample.warnings = answer.warnings ?? []
     sample.weight = answer.weight
+    labels?.count(answer.classCounts.flatMap { ClassCounts(own: $0, public: answer.publicCounts) })
+    labels?.complete(&sample)
     if run.isWeighted, sample.weight == nil, sample.trainingExamples == nil, previousStart == nil {
       sample.warnings.append(
         "it does not tell its number of training examples, so fedavg gives it the weight 1; see "
@@ -152,6 +161,7 @@ extension GradientSample {
     var sample = GradientSample(gradient: gradient, loss: loss)
     sample.trainingExamples = trainingExamples
     sample.weight = weight
+    sample.classShares = classShares
     return sample
   }
 }

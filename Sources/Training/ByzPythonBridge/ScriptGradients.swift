@@ -83,6 +83,8 @@ final class ScriptGradients: GradientSource {
 
   var finalWarnings: [String] { own.worker.finalWarnings }
 
+  var labels: LabelAdjuster? { own.worker.labels }
+
   private var sampleAfterLeaving: GradientSample {
     GradientSample(gradient: Vector(repeating: .nan, count: model.dimension), loss: .nan, hasLeft: true)
   }

@@ -175,7 +175,7 @@ extension Cluster {
     case .finish, .diverge:
       crash(id)
       nodes[id]?.status = Transcript.describe(action)
-    case .schedule, .report, .notify, .warn, .reject, .forward, .keepCheckpoint, .keepSharedCheckpoints,
+    case .adjustLabels, .schedule, .report, .notify, .warn, .reject, .forward, .keepCheckpoint, .keepSharedCheckpoints,
       .persistSigningLimit, .persistStatement, .convict, .leak, .garble:
       break
     }

@@ -313,6 +313,7 @@ extension Transcript {
       "counted \(step): "
         + counts.sorted { $0.key < $1.key }.map { "\($0.key) \(describe($0.value))" }.joined(separator: ", ")
     case .keepCheckpoint(let step): "keep checkpoint \(step)"
+    case .adjustLabels(let reference): "adjust labels to \(reference.values)"
     case .keepSharedCheckpoints(let steps): "keep shared checkpoints \(steps.sorted())"
     case .persistSigningLimit(let position):
       "reserve below \(position.step)" + (position.generation > 0 ? " in generation \(position.generation)" : "")
@@ -347,6 +348,7 @@ extension Transcript {
       "vote saved=\(steps(vote.saved)) ready=\(steps(vote.ready)) \(vote.isWaiting ? "waiting" : "running")"
     case .generation(let vote): "generation \(vote.record.entered) \(vote.record.ready) \(flags(of: vote))"
     case .statements(let topic, let statements): "\(topic) \(statements.map(\.text).joined(separator: " "))"
+    case .classShares(let shares): "class shares \(shares.values)"
     case .counts(let counts): "counts \(describe(counts))"
     case .ping(let step): "ping \(step)"
     case .pong(let step): "pong \(step)"

@@ -49,11 +49,16 @@ def test_they_join_examples_of_any_form(own):
         np.testing.assert_allclose(mean_gradient(node), [0.125, 0.125, 0.125, 0.125, 0.5], atol=tolerance)
 
 
-def test_a_cross_entropy_makes_up_for_drawing_the_larger_class_more_often():
+def test_they_are_counted_apart_and_drawn_as_the_node_says():
     many = INPUTS[[0] * 80], torch.zeros(80, dtype=torch.long)
-    with node_with(lambda worker: many, loss=nn.CrossEntropyLoss()) as node:
+    facts = {"public_path": __file__, "counts_classes": True}
+    with node_with(lambda worker: many, loss=nn.CrossEntropyLoss(), facts=facts) as node:
+        node.begin_gradient(np.zeros(10))
+        answer = node.answer()
+        # The classes have 81 examples and 1, and are drawn as 3 to 1. Plain balancing would give 1/4.
+        node.gradient_facts.update(class_weights=[1, 27], logit_offsets=[np.log(3), 0])
         gradient = mean_gradient(node)
-    # The classes have 81 examples and 1, so the weights 3 and 1. Plain balancing would give 1/4.
+    assert (answer["class_counts"], answer["public_counts"]) == ([80, 0], [1, 1])
     np.testing.assert_allclose([gradient[:4].sum(), gradient[4]], [-3 / 16, 3 / 16], atol=0.02)
 
 

@@ -31,7 +31,7 @@ import Testing
   private func otherValue(_ schema: JSONValue) throws -> String {
     if case .list(let parts)? = schema["anyOf"] { return try otherValue(parts[0]) }
     if case .list(let choices)? = schema["enum"],
-      case .text(let name)? = choices.first(where: { $0 != schema["default"] })
+      case .text(let name)? = choices.last(where: { $0 != schema["default"] })
     {
       return name
     }

@@ -41,10 +41,24 @@ import Testing
 
   @Test(
     arguments: [
+      (network, .adjusted), ([program], .adjusted), ([script], .adjusted), ([], .none),
+      (network + ["workers.byzantine=0"], .none), (network + ["training.aggregation=fedavg"], .none),
+      (network + ["workers.byzantine=0", "training.public_examples=10"], .adjusted),
+      ([program, "training.privacy={clip: 1, epsilon: 1}"], .none), (["model={flower: app}"], .none),
+      (network + ["format=4"], .none), (network + ["format=4", "training.public_examples=10"], .classes),
+    ] as [([String], Balance)]) func labelsAreAdjustedWhereThatHelps(assignments: [String], expected: Balance) throws
+  {
+    let workers = ["workers={count: 4, byzantine: 1}"]
+    #expect(try Examples.read(Examples.analytic, set: workers + assignments).training.balance == expected)
+  }
+
+  @Test(
+    arguments: [
       (["training={steps: 10, local_steps: 2, cooldown_steps: 21}"], "cooldown_steps: must be at most the run's 20"),
       (["training.balance=classes"], "training.balance: needs examples with classes"),
       ([script, "training.balance=classes"], "WeightedRandomSampler"),
       ([program, "training={balance: classes, privacy: {clip: 1, epsilon: 1}}"], "combined with training.privacy"),
+      ([program, "training={balance: adjusted, privacy: {clip: 1, epsilon: 1}}"], "combined with training.privacy"),
       ([script, "training.public_examples=10"], "public_examples: a script with byzsgd.join draws its own batches"),
       (["model={flower: app}", "training.public_examples=10"], "public_examples: a Flower app draws its own batches"),
       ([program, "training={public_examples: 9, privacy: {clip: 1, epsilon: 1}}"], "combined with training.privacy"),

@@ -17,7 +17,8 @@ import Testing
     "training.gradient_clip=3", "training.gradient_clip=null", "training.weight_decay=0", "training.gather_every=11",
     "training.aggregation=median", "servers.count=6", "workers.count=8", "workers.byzantine=1",
     "servers={count: 5, byzantine: 0}", "quorum.retained_steps=4", "training.cooldown_steps=5",
-    "training.cooldown_steps=0", "training.balance=classes", "protocol=paper", "quorum.delta_ms=1",
+    "training.cooldown_steps=0", "training.balance=classes", "training.balance=none", "protocol=paper",
+    "quorum.delta_ms=1",
     "quorum.memory_check_every=7", "training.public_examples=100",
   ])
   func covers(assignment: String) throws {
@@ -50,7 +51,7 @@ import Testing
     "name=other", "data.path=/elsewhere", "training.evaluate_every=7", "quorum.grace_ms=1", "quorum.start_grace_ms=1",
     "quorum.retry_ms=1", "quorum.linger_ms=1",
     "faults={}", "quorum.servers=4", "training.weight_decay=0.0001",
-    "training.cooldown_steps=250", "training.balance=none",
+    "training.cooldown_steps=250", "training.balance=adjusted",
     "workers.nodes=null", "simulation.delay_ms.to=5", "simulation.gradient_ms=7",
     "simulation.restarts=[{node: server-0, at_ms: 1}]", "simulation.adversary={delays: behind}",
   ])
@@ -67,7 +68,7 @@ import Testing
 
   /// A change of this text separates nodes of different versions.
   @Test func pinned() throws {
-    let topology = try Examples.read(Examples.documented, set: ["training.cooldown_steps=0"])
+    let topology = try Examples.read(Examples.documented, set: ["training.cooldown_steps=0", "training.balance=none"])
     #expect(
       topology.digestInput == """
         byzsgd topology 4

@@ -10,7 +10,7 @@ import Testing
 
 @Suite struct FormsTests {
   @Test func documentedExample() throws {
-    let topology = try Examples.read(Examples.documented, set: ["training.cooldown_steps=0"])
+    let topology = try Examples.read(Examples.documented, set: ["training.cooldown_steps=0", "training.balance=none"])
     #expect(topology.name == "mnist")
     #expect(topology.seed == 1)
     #expect(topology.model as? NeuralNetwork == NeuralNetwork(.mlp, on: .mnist, in: "/Datasets/mnist"))

@@ -57,7 +57,9 @@ import Testing
     #expect(longer.training.momentum?.coefficient == 0.5)
     let other = try Topology(
       yaml: Examples.analytic, file: "other.yaml",
-      overriding: ["training={steps: 300}", "servers.count=5", "workers.count=7"],
+      overriding: [
+        "training={steps: 300}", "servers.count=5", "workers.count=7", "model={python: own.py\(Self.gradients)}",
+      ],
       assuming: first.keptFields)
     #expect(other.training.momentum?.coefficient == 0.5)
   }

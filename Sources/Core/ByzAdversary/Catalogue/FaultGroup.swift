@@ -52,10 +52,10 @@ extension FaultCatalogue {
     FaultGroup(
       title: "Attacks that adapt to the defence",
       introduction: """
-        The strongest attacks that we know are in this group. All but `wedge` choose a harmful direction, and \
-        [search](#accomplices) for the strongest vector in it that the run's rule lets through. \
+        The strongest attacks that we know are in this group. All but `wedge` and `false-shares` choose a harmful \
+        direction, and [search](#accomplices) for the strongest vector in it that the run's rule lets through. \
         [`byzsgd attack`](../guides/attacks.md) finds the worst one for your model.
-        """, faults: searching + [wedge]),
+        """, faults: searching + [wedge, FalseShares.description]),
     FaultGroup(
       title: "Your own attack",
       introduction: "[The guide to your own rules and attacks](../guides/own-rules.md) has an example.",

@@ -59,6 +59,12 @@ struct Arbitrary: Fault {
     case .statements(let topic, let statements): .statements(topic, falsified(statements))
     case .increment(let step, let increment): .increment(step: step, distorted(increment))
     case .done(let certificate): .done(certificate.isEmpty ? [] : falsified(certificate))
+    case .classShares(let shares):
+      // The number of classes may be wrong, too.
+      ClassShares(
+        proportionalTo: (0...shares.values.count - generator.index(below: 2)).map { _ in Double(generator.uniform()) }
+      )
+      .map(Message.classShares) ?? message
     case .request, .incrementRequest, .counts, .ping, .pong, .left: message
     }
   }
@@ -100,7 +106,7 @@ struct Arbitrary: Fault {
       return .agreement(moved)
     case .input(let instance, let vector, let author):
       return .input(InstanceID(instance.kind, step: max(instance.step + shift, 0)), vector, of: author)
-    case .resumption, .generation, .statements, .counts, .done: return message
+    case .resumption, .generation, .statements, .counts, .classShares, .done: return message
     case .ping(let step), .pong(let step): return .pong(step: max(step + shift, 0))
     }
   }

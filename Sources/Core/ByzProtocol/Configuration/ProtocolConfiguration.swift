@@ -227,6 +227,8 @@ package struct ProtocolConfiguration: Sendable {
       return !isQuantized ? .unexpected : (0..<step).contains(base) ? nil : .outOfRange
     case .agreement(let message):
       return agreementParameters(of: message.instance).map(message.fits) == true ? nil : .unexpected
+    case .classShares(let shares):
+      return sender.role != receiver.role && shares.values.count <= maxClasses ? nil : .unexpected
     case .ping, .pong: return agreesOnInputs ? nil : .unexpected
     case .input(let instance, let vector, let author):
       guard agreementParameters(of: instance) != nil, author.role == instance.kind.sender else { return .unexpected }

@@ -42,18 +42,14 @@ extension PublicExamples {
 }
 
 extension FieldDeclaration<TrainingParameters> {
-  /// It sets the default of `balance`, and so must be read before that.
   static var publicExamples: FieldDeclaration {
     FieldDeclaration(
       "public_examples", scope: .shared,
       "[Examples of every class](../guides/non-iid-data.md#share-a-few-public-examples) that each worker adds to its "
         + "own, which protects sites with very different classes. A number, such as 100, draws them from the training "
         + "set that `data.partition` divides. Real sites name a file in the program's directory instead, which "
-        + "`public=` of `byzsgd.train` reads. Either sets `balance: classes`.",
+        + "`public=` of `byzsgd.train` reads.",
       schema: .either(.integer(in: PublicExamples.counts), .anyText), yaml: { $0.publicExamples?.description },
-      read: { field, training in
-        training.publicExamples = PublicExamples.read(field)
-        if training.publicExamples != nil { training.balance = .classes }
-      })
+      read: { field, training in training.publicExamples = PublicExamples.read(field) })
   }
 }

@@ -20,6 +20,9 @@ package struct LearningRate: Hashable, Sendable {
 
 /// How often a worker draws each of its examples.
 package enum Balance: String, CaseIterable, Sendable {
+  /// So that the worker trains as if its classes had the sites' mean frequencies (`ClassShares`), if its loss permits
+  /// that. Workers then compute similar gradients, and the model keeps its probabilities.
+  case adjusted
   /// All examples equally often.
   case none
   /// All of the worker's classes equally often. Workers whose classes have different frequencies then compute similar
@@ -39,7 +42,7 @@ package struct TrainingParameters: Hashable, Sendable {
   package var batch = 32
   /// How these examples are drawn.
   package var balance = Balance.none
-  /// Examples that every worker adds to its own; nil for none. They need `Balance.classes`.
+  /// Examples that every worker adds to its own; nil for none. They need a `balance` other than `none`.
   package var publicExamples: PublicExamples?
   /// For a Flower app: a site repeats its training while it stays within this number of examples; nil to train once.
   package var examplesPerRound: Int?
@@ -136,9 +139,12 @@ extension TrainingParameters {
         + "is the average size. A script with its own loop makes its own batches."),
     .publicExamples,
     .choice(
-      "balance", of: Balance.allCases.map(\.rawValue), scope: .shared,
-      "With `classes`, each worker [draws its own classes equally often](../guides/non-iid-data.md). That protects "
-        + "sites with label skew, but the model then predicts as if all classes were equally frequent.",
+      "balance", of: Balance.allCases.map(\.rawValue), scope: .shared, hasFixedDefault: false,
+      "How workers protect sites with label skew. With `adjusted`, each [trains as if its classes had the sites' mean "
+        + "frequencies](../guides/non-iid-data.md#label-skew), if its loss is a cross-entropy. With `classes`, each "
+        + "draws its own classes equally often, and the model predicts as if all were equally frequent. Default: "
+        + "`adjusted`, if a worker may be Byzantine or there are public examples. It is `none` with `privacy` or "
+        + "`fedavg`, and for a Flower app.",
       name: { $0.balance.rawValue }, take: { name, training in training.balance = Balance(rawValue: name) ?? .none }),
     FieldDeclaration(
       "examples_per_round", scope: .shared,

@@ -98,6 +98,8 @@ package enum Event: Sendable {
   case reconnected(NodeID)
   /// The result of `computeGradient`, with the mean loss of the mini-batch, and the worker's weight for `fedavg`.
   case gradient(step: Int, draw: Int, Vector, loss: Double, weight: Float = 1)
+  /// The shares of the classes in a worker's examples. If it can adjust its labels, this precedes each `gradient`.
+  indirect case classShares(ClassShares)
   /// The worker's own training loop has ended. This event replaces the gradient of `step`.
   case left(step: Int)
   /// A timer that `Action.schedule` started has fired.
@@ -145,6 +147,8 @@ package enum Action: Sendable {
   /// Compute the gradient at this vector on mini-batch `draw` of `step`. Draw 0 is the node's own mini-batch. Other
   /// draws and `poison` are for adversaries. `work` is nil for the run's full work.
   indirect case computeGradient(step: Int, draw: Int, poison: Poison? = nil, work: WorkSize? = nil, at: Vector)
+  /// Compute all later gradients as if the worker's classes had the shares of this reference.
+  indirect case adjustLabels(to: ClassShares)
   /// Return the event `timer` after this many milliseconds.
   case schedule(Timer, afterMilliseconds: Int)
   /// Record a report for metrics and progress.

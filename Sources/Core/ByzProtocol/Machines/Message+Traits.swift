@@ -112,6 +112,8 @@ extension Message {
         maxInSlot: topic == .news ? 16 : 1, crossesGenerations: true)
 
     case .counts: Traits("counts", from: .servers, to: .workers, size: MomentumCounts.length)
+    case .classShares(let shares):
+      Traits("classShares", from: .all, to: .all, size: ClassShares.bytesPerClass * shares.values.count)
     case .left: Traits("left", from: .all, to: .all)
     // A node that has completed the run has done so for good.
     case .done(let certificate):

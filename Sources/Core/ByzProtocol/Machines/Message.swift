@@ -79,6 +79,8 @@ package enum Message: Hashable, Sendable {
   case statements(StatementTopic, [SignedStatement])
   /// How many of the receiver's momentums arrived in time at the sender, a server, and were used.
   indirect case counts(MomentumCounts)
+  /// From a worker, the shares of its classes. From a server, the reference to which workers adjust their labels.
+  indirect case classShares(ClassShares)
   /// The sender takes no part in `step` and later ones (`Departures`).
   case left(step: Int)
   /// The sender needs nothing more: it has the final model with this certificate. That is empty in a run without
@@ -93,7 +95,7 @@ package enum Message: Hashable, Sendable {
       step
     case .agreement(let message): message.instance.step
     case .input(let instance, _, _): instance.step
-    case .resumption, .generation, .statements, .counts, .done: nil
+    case .resumption, .generation, .statements, .counts, .classShares, .done: nil
     }
   }
 

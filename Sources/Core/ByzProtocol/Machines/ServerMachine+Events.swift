@@ -49,7 +49,7 @@ extension ServerMachine {
       return inputs.exclude(peer, at: now) + advance()
     // Timers whose wait is over, and events for workers or faulty nodes.
     case (_, .timer), (_, .gradient), (_, .left), (_, .start), (_, .overheard), (_, .restored), (_, .cannotSign),
-      (_, .vouched), (.lingering, .reconnected):
+      (_, .vouched), (_, .classShares), (.lingering, .reconnected):
       return []
     }
   }
@@ -90,6 +90,9 @@ extension ServerMachine {
         return [.reject(from: sender, rejection)]
       }
       return inputs.resolveHashes(at: now) + advance()
+    case .classShares(let reported):
+      shares.take(reported, from: sender)
+      return []
     case .ping(let step):
       return [.send(.pong(step: step), to: [sender])]
     case .pong(let step):

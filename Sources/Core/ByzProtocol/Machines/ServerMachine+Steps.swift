@@ -178,7 +178,8 @@ extension ServerMachine {
     inputs.momentums.inbox.want(step)
     inputs.gatherModels.inbox.want(configuration.nextGather(from: step))
     if step == configuration.training.steps { return sendCounts() + complete() }
-    return sendCounts() + (configuration.saves(at: step) ? [.save(checkpoint)] : []) + scatter()
+    let references = shares.answers(at: step, excluding: Set(inputs.momentums.convicted))
+    return references + sendCounts() + (configuration.saves(at: step) ? [.save(checkpoint)] : []) + scatter()
   }
 
   private mutating func complete() -> [Action] {

@@ -55,6 +55,7 @@ package struct ServerMachine: TrainingMachine {
   var recentCheckpoints: [Checkpoint] = []
   var resumption: Resumption
   var disks: DiskListings
+  var shares: ShareReports
   /// The last step in which this server has reported a stall.
   var stalledStep: Int?
 
@@ -80,6 +81,7 @@ package struct ServerMachine: TrainingMachine {
     service = ModelService(configuration)
     catchUp = CatchUp(configuration)
     disks = DiskListings(of: id, in: configuration)
+    shares = ShareReports(configuration)
     recursion = MomentumRecursion(configuration.training, at: .server)
     // Servers that agree on inputs need equal rule memories. Restarted servers have lost theirs, so all start empty.
     // But where they await all workers, each of these can cause generations, and must not so erase its past. Memories

@@ -67,6 +67,7 @@ package struct WorkerMachine: TrainingMachine {
   var computingSince = Duration.zero
   private var departures: Departures
   var filters: PullFilters
+  private var reference: ReferenceTracker
   private var counts: [NodeID: MomentumCounts] = [:]
   /// `MomentumCounts.steps` in the last report.
   private var countedSteps = 0
@@ -103,6 +104,7 @@ package struct WorkerMachine: TrainingMachine {
       configuration.settings, dimension: configuration.dimension, precision: configuration.training.precision)
     departures = Departures(configuration.quorums)
     filters = PullFilters(configuration)
+    reference = ReferenceTracker(configuration)
   }
 
   package var checkpoints: [Checkpoint] {
@@ -158,6 +160,8 @@ package struct WorkerMachine: TrainingMachine {
       // The number of examples is private, too.
       if configuration.training.privacy == nil { weight = claimed.isFinite ? max(0, claimed) : 0 }
       return judge(candidate, gradient: gradient, loss: loss)
+    case (.computing(let candidate), .classShares(let shares)):
+      return reference.report(shares, at: candidate.step)
     case (.collecting, .timer(.grace)):
       if case .timer(let timer) = event { wait.end(timer) }
       return collect()
@@ -176,7 +180,7 @@ package struct WorkerMachine: TrainingMachine {
       return peer.role == .server ? exclude(peer) : []
     // Gradients and timers that are no longer needed, and events for servers or faulty nodes.
     case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard), (_, .restored),
-      (_, .cannotSign), (_, .saved), (_, .listed), (_, .vouched):
+      (_, .cannotSign), (_, .saved), (_, .listed), (_, .vouched), (_, .classShares):
       return []
     }
   }
@@ -217,6 +221,9 @@ package struct WorkerMachine: TrainingMachine {
     case .counts(let received):
       counts[sender] = received
       return reportCounts()
+    case .classShares(let shares):
+      reference.take(shares, from: sender)
+      return []
     case .incrementRequest, .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation, .done:
       // `rejection` drops what only servers get. The wrappers handle the rest.
       return []
@@ -364,7 +371,9 @@ extension WorkerMachine {
     phase = .computing(candidate)
     computingSince = now
     let reduced = work == configuration.work ? nil : work
-    return [.computeGradient(step: candidate.step, draw: 0, work: reduced, at: candidate.parameters)]
+    return reference.update() + [
+      .computeGradient(step: candidate.step, draw: 0, work: reduced, at: candidate.parameters)
+    ]
   }
 
   /// Without a quorum of the wanted step, moves to a newer step if the servers have left this one.

@@ -19,6 +19,7 @@ from .._node.bridge import Bridge
 from .._node.messages import Description, EvaluationRequest
 from .._worker.model_files import handle_file
 from .._worker.runtime import use_threads
+from .adjusted import AdjustedLabels
 from .loader import Loader
 from .loop import Loop
 from .testing import ServerTest
@@ -84,6 +85,32 @@ class JoinedRun:
             raise ProgramError(f"run.loader needs batches, such as a DataLoader, not {describe(batches)}")
         require_count(accumulate, "accumulate= of run.loader")
         return Loader(self.loop, batches, accumulate) if self.loop else batches  # type: ignore[return-value]
+
+    def adjust(self, labels: Any, classes: int) -> AdjustedLabels:
+        """Lets the site train as if its classes had the mean frequencies of all sites, which protects against attacks.
+
+        Call it again if the site's data change. The servers learn the shares of its classes.
+
+        Args:
+            labels: The class of each example of the data set, as a list, an array or a tensor.
+            classes: The model's number of classes, which is 2 for a single logit.
+
+        Returns:
+            The `sampler` for the DataLoader. It is also the function that adjusts the logits of a training batch for a
+            cross-entropy. Use both, and evaluate without them.
+
+        Raises:
+            ProgramError: The labels are not classes of the model.
+
+        Examples:
+            ```python
+            adjusted = run.adjust(dataset.targets, classes=10)
+            loader = run.loader(DataLoader(dataset, batch_size=32, sampler=adjusted))
+            ...
+            loss = F.cross_entropy(adjusted(model(inputs)), targets)
+            ```
+        """
+        return AdjustedLabels(self.loop, labels, classes)
 
     def epochs(self, count: int | range, *parts: Any) -> Iterator[int]:
         """Replaces `range(count)`, as in `for epoch in run.epochs(5, optimizer, scheduler)`.

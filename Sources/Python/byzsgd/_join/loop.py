@@ -44,6 +44,7 @@ class Loop:
         global_model: The model of the last exchange.
         steps_alone: How many steps the script takes without a run, if its framework says so; otherwise None.
         stays_at_site: Whether the site trains alone for comparison.
+        class_counts: The number of examples of each class, if the script adjusts its labels; otherwise None.
     """
 
     def __init__(
@@ -61,6 +62,7 @@ class Loop:
         self.loaders: list[Any] = []
         self.steps_alone: int | None = None
         self.stays_at_site = first.stays_at_site
+        self.class_counts: list[int] | None = None
         # The same number as it follows from the length of the first loader.
         self._steps_by_loader: int | None = None
         # The examples of the first loader in the latest epoch, which are the worker's weight in `fedavg`.
@@ -77,6 +79,11 @@ class Loop:
         # A script without `epochs` and `loader` does not say when its first step begins.
         trained = [tensor for tensor in network.trained.values() if tensor.requires_grad]
         self._hooks = [tensor.register_hook(lambda _: self.runtime.generators.begin_training()) for tensor in trained]
+
+    @property
+    def request(self) -> GradientRequest:
+        """The node's current request."""
+        return self._pending.request
 
     def keep(self, parts: Iterable[Any]) -> None:
         """As `Runtime.keep`, for parts that begin with the next loop."""
@@ -230,6 +237,7 @@ class Loop:
             loss=mean_loss([float(loss) for loss in pending.losses if loss is not None]),
             validation=pending.validation,
             training_examples=self._training_examples,
+            class_counts=self.class_counts if pending.request.counts_classes else None,
             resets=self.runtime.resets,
             steps_alone=self.steps_alone or self._steps_by_loader or single_steps,
         )

@@ -171,10 +171,17 @@ class Examples:
             batches[-2:] = [np.concatenate(batches[-2:])]
         return batches
 
-    def at(self, rows: Rows, replaces: bool) -> tuple[Any, NDArray[Any]]:
+    @property
+    def has_columns(self) -> bool:
+        """Whether indexing all rows of a batch at once is equivalent. A user's Dataset may transform each example."""
+        is_plain = type(self.unwrapped([])[0]) is TensorDataset
+        return self.is_whole or is_plain and self.collate is None and not self.alignment.found.classes
+
+    def at(self, rows: Rows, replaces: bool, column: Callable[[Any], Any] | None = None) -> tuple[Any, NDArray[Any]]:
         """The batch of these rows, and the rows that are in it; None for an empty batch.
 
         With `replaces`, unreadable rows are replaced instead of dropped, because some layers depend on the batch size.
+        If the data are columns, `column` may choose the only one that is needed.
         """
         rows = np.asarray(rows, dtype=int)
         if self.alignment.excluded:
@@ -183,10 +190,10 @@ class Examples:
             return None, rows
         if self.public and rows.max() >= self.count:
             return self.with_public(self.public, rows, replaces)
-        data, indices = self.unwrapped(rows)
-        if self.is_whole or type(data) is TensorDataset and self.collate is None and not self.alignment.found.classes:
-            # Index all rows at once where that is equivalent. A user's Dataset may transform each example.
-            return each(data.tensors if type(data) is TensorDataset else data, lambda part: picked(part, indices)), rows
+        if self.has_columns:
+            data, indices = self.unwrapped(rows)
+            parts = data.tensors if type(data) is TensorDataset else data
+            return each((column(parts),) if column else parts, lambda part: picked(part, indices)), rows
         examples, used = self.singles(rows, replaces)
         return (self.collated(examples) if examples else None), used
 

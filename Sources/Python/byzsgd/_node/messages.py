@@ -112,6 +112,11 @@ class GradientRequest:
     reproducible: bool
     validates: bool = False
     balances_classes: bool = False
+    # Whether the answer should have `class_counts`.
+    counts_classes: bool = False
+    # If labels are adjusted, by class: how many times as often as usual to draw an example, and the logit's offset.
+    class_weights: list[float] | None = None
+    logit_offsets: list[float] | None = None
     # The run's public examples, if it has any: how many to draw, or the absolute path of their file.
     public_count: int | None = None
     public_path: str | None = None
@@ -193,6 +198,9 @@ class GradientAnswer:
     epsilon: float | None = None
     # In place of `epsilon`, if the ledger lacks the beginning of the run.
     is_epsilon_unknown: bool = False
+    # If the worker can adjust its labels: its own examples or a sample of them, and the public ones, by class.
+    class_counts: list[int] | None = None
+    public_counts: list[int] | None = None
 
 
 def fields_of(kind: Any, values: Mapping[str, Any]) -> dict[str, Any]:

@@ -22,32 +22,31 @@ if TYPE_CHECKING:
 IGNORED = -100
 # The number of examples that are in memory while their labels are read.
 CHUNK = 64
-# With logit adjustment, a class is drawn in proportion to this power of its size. `LogitAdjustment` in Swift says why.
-ADJUSTMENT_EXPONENT = 0.25
+
+
+class NoClasses(Exception):
+    """The targets of some examples are not one class each."""
 
 
 class RowsByClass:
     """The rows of each class of some examples, and of their public ones.
 
-    All examples are read once. An attribute such as `targets` would be faster, but a transform may change them.
-
     Args:
         examples: Each needs one class as its target.
         purpose: The field or fault that needs the classes, for messages.
-        loss: The program's loss. With public examples, a cross-entropy gets logit adjustment.
 
     Raises:
         ProgramError: The targets are not classes.
     """
 
-    def __init__(self, examples: Examples, purpose: str, loss: Any) -> None:
+    def __init__(self, examples: Examples, purpose: str) -> None:
         self.origin = examples.origin
         self.purpose = purpose
-        # Another loss may not normalize the scores, and would then ignore what is added to them.
-        is_cross_entropy = loss is torch.nn.functional.cross_entropy or type(loss) is torch.nn.CrossEntropyLoss
-        self.is_adjusted = examples.public is not None and is_cross_entropy
-        labels = self.read_labels(examples)
-        self.public = RowsByClass(examples.public, purpose, loss) if examples.public else None
+        try:
+            labels = read_labels(examples, np.arange(len(examples)))
+        except NoClasses as problem:
+            raise self.refusal(str(problem)) from None
+        self.public = RowsByClass(examples.public, purpose) if examples.public else None
         self.first_public = len(examples)
         if self.public:
             labels = np.concatenate([labels, self.public.labels])
@@ -59,17 +58,7 @@ class RowsByClass:
         if not len(self.classes):
             raise self.refusal("no example has a label")
 
-    def read_labels(self, examples: Examples) -> NDArray[Any]:
-        labels = np.full(len(examples), IGNORED)
-        # A program's own collate function may reorder its batch, for example by length.
-        size = 1 if examples.collate else CHUNK
-        for chunk in np.array_split(np.arange(len(examples)), -(-len(examples) // size)):
-            batch, rows = examples.at(chunk, replaces=False)
-            if batch is not None:
-                labels[rows] = self.labels_of(batch, len(rows))
-        return labels
-
-    def check_outputs(self, outputs: list[torch.Tensor], count: int) -> None:
+    def check_outputs(self, outputs: list[torch.Tensor], count: int, has_logits: bool) -> None:
         """Compares the classes with the model's outputs for `count` examples, and rejects a regression on integers."""
         scores = max((output.numel() for output in outputs), default=0) // count
         if scores == 1 and len(self.classes) > 2:
@@ -82,32 +71,24 @@ class RowsByClass:
                     f"the public examples have only {len(self.public.classes)} of the model's {classes} classes, which "
                     "makes it easier for attackers to erase the others: add examples of every class"
                 )
-            if self.is_adjusted and (wrong := [each for each in self.public.classes if not 0 <= each < classes]):
+            if has_logits and (wrong := [each for each in self.public.classes if not 0 <= each < classes]):
                 raise ProgramError(f"{self.public.origin} has the class {wrong[0]}, but classes are 0 to {classes - 1}")
 
-    def balanced(self, random: np.random.Generator, count: int) -> NDArray[Any]:
-        """Draws `count` rows with replacement. Each class is equally likely, unless `adjust` does part of the work."""
-        if not self.is_adjusted:
+    def balanced(self, random: np.random.Generator, count: int, weights: list[float] | None) -> NDArray[Any]:
+        """Draws `count` rows with replacement. Each class is equally likely, unless its examples have `weights`."""
+        if weights is None:
             return self.draw(random, random.integers(len(self.classes), size=count))
-        weights = self.counts**ADJUSTMENT_EXPONENT
-        return self.draw(random, random.choice(len(weights), size=count, p=weights / weights.sum()))
+        shares = self.counts * [weights[label] if 0 <= label < len(weights) else 1 for label in self.classes]
+        return self.draw(random, random.choice(len(shares), size=count, p=shares / shares.sum()))
 
-    def adjust(self, scores: torch.Tensor) -> torch.Tensor:
-        """Adds to the score of each class the logarithm of the weight with which `balanced` draws it."""
-        if not self.is_adjusted:
-            return scores
-        # A cross-entropy has its classes in this dimension, and may ignore another label.
-        offsets = np.zeros(scores.shape[1])
-        is_class = (self.classes >= 0) & (self.classes < len(offsets))
-        offsets[self.classes[is_class]] = ADJUSTMENT_EXPONENT * np.log(self.counts[is_class])
-        return scores + torch.from_numpy(offsets).to(scores).reshape(-1, *[1] * (scores.dim() - 2))
-
-    def for_batch(self, poison: Poison | None, random: np.random.Generator, count: int) -> NDArray[Any]:
+    def for_batch(
+        self, poison: Poison | None, random: np.random.Generator, count: int, weights: list[float] | None
+    ) -> NDArray[Any]:
         """The rows of a batch of `count` examples under `poison`, and any public ones that this adds."""
         label = attacked_class(poison)
 
         def drawn(source: RowsByClass, count: int) -> NDArray[Any]:
-            return source.balanced(random, count) if label is None else source.of_class(label, random, count)
+            return source.balanced(random, count, weights) if label is None else source.of_class(label, random, count)
 
         if poison and poison.kind == "public-gap" and self.public:
             return np.concatenate([drawn(self, count), self.first_public + drawn(self.public, count // 2)])
@@ -123,25 +104,6 @@ class RowsByClass:
         """A row for each of these positions in `classes`."""
         return self.rows[self.starts[positions] + random.integers(self.counts[positions])]
 
-    def labels_of(self, batch: Any, count: int) -> NDArray[Any]:
-        if isinstance(batch, Mapping):
-            target = batch.get("labels", batch.get("label"))
-            if target is None:
-                raise self.refusal("the dictionaries have no key 'labels' or 'label'")
-        else:
-            target = batch[-1] if isinstance(batch, (tuple, list)) else batch
-        if not isinstance(target, torch.Tensor) or target.numel() != count:
-            raise self.refusal(f"the targets of {count} examples are {describe(target)}")
-        target = target.detach().cpu().flatten()
-        if target.is_floating_point():
-            # Losses for two classes take such numbers. Any others are those of a regression.
-            is_known = target.isfinite()
-            others = target[is_known & (target != 0) & (target.abs() != 1)]
-            if len(others):
-                raise self.refusal(f"one target is the floating-point number {float(others[0]):g}")
-            target = target.masked_fill(~is_known, IGNORED)
-        return target.long().numpy()
-
     def refusal(self, problem: str) -> ProgramError:
         return ProgramError(
             f"{self.purpose} needs one class for each example, as an integer, but in {self.origin} {problem}: leave "
@@ -149,13 +111,63 @@ class RowsByClass:
         )
 
 
-def check_sampler(examples: Examples, purpose: str) -> None:
-    """Rejects a DataLoader that chooses its examples itself, since balancing would overrule that choice."""
+def read_labels(examples: Examples, rows: NDArray[Any]) -> NDArray[Any]:
+    """The labels of these distinct rows, with `IGNORED` for one that cannot be read.
+
+    Unless the data are columns, this loads the examples. An attribute such as `targets` would be faster, but a
+    transform may change them.
+
+    Raises:
+        NoClasses: The targets are not classes.
+    """
+    labels = np.full(len(rows), IGNORED)
+    positions = np.argsort(rows)
+    # A program's own collate function may reorder its batch, for example by length.
+    size = len(rows) if examples.has_columns else 1 if examples.collate else CHUNK
+    for start in range(0, len(rows), max(1, size)):
+        batch, used = examples.at(rows[start : start + size], replaces=False, column=target_of)
+        if batch is not None:
+            labels[positions[np.searchsorted(rows, used, sorter=positions)]] = classes_in(batch, len(used))
+    return labels
+
+
+def target_of(batch: Any) -> Any:
+    if not isinstance(batch, Mapping):
+        return batch[-1] if isinstance(batch, (tuple, list)) else batch
+    target = batch.get("labels", batch.get("label"))
+    if target is None:
+        raise NoClasses("the dictionaries have no key 'labels' or 'label'")
+    return target
+
+
+def classes_in(batch: Any, count: int) -> NDArray[Any]:
+    target = target_of(batch)
+    if not isinstance(target, torch.Tensor) or target.numel() != count:
+        raise NoClasses(f"the targets of {count} examples are {describe(target)}")
+    target = target.detach().cpu().flatten()
+    if target.is_floating_point():
+        # Losses for two classes take such numbers. Any others are those of a regression.
+        is_known = target.isfinite()
+        others = target[is_known & (target != 0) & (target.abs() != 1)]
+        if len(others):
+            raise NoClasses(f"one target is the floating-point number {float(others[0]):g}")
+        target = target.masked_fill(~is_known, IGNORED)
+    return target.long().numpy()
+
+
+def own_sampler(examples: Examples) -> Any:
+    """The sampler with which a DataLoader chooses its examples itself; None if each is equally likely."""
     if examples.loader is None:
-        return
+        return None
     batches = examples.loader.batch_sampler
     sampler = batches.sampler if type(batches) is BatchSampler else batches
-    if type(sampler) not in (RandomSampler, SequentialSampler) or len(sampler.data_source) != len(examples):
+    is_plain = type(sampler) in (RandomSampler, SequentialSampler) and len(sampler.data_source) == len(examples)
+    return None if is_plain else sampler
+
+
+def check_sampler(examples: Examples, purpose: str) -> None:
+    """Rejects a DataLoader with its own sampler, since balancing would overrule that choice."""
+    if (sampler := own_sampler(examples)) is not None:
         raise ProgramError(
             f"{purpose} would replace the {type(sampler).__name__} of the DataLoader that {examples.origin} "
             "returned: leave out one of the two"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import torch
@@ -15,6 +16,7 @@ from .._node.messages import GradientRequest
 from .._worker.runtime import Runtime
 from .balance import RowsByClass
 from .optimizer import is_finite
+from .site_labels import SiteLabels
 
 if TYPE_CHECKING:
     from .._privacy.mechanism import Mechanism
@@ -36,6 +38,7 @@ class Batch:
         local_step: int,
         make: Callable[[], Network],
         classes: RowsByClass | None,
+        labels: SiteLabels | None,
     ) -> None:
         self.network = runtime.network
         self.generators = runtime.generators
@@ -43,7 +46,7 @@ class Batch:
         self.request = request
         self.make = make
         self.poison = request.poison
-        self.adjust = classes.adjust if classes else None
+        self.adjust = partial(labels.adjust, request.logit_offsets) if labels else None
         self.number = request.position + local_step
         rows = examples.order([request.site_seed(), 2, request.worker.index, request.draw], self.number)
         random = request.generator(local_step)
@@ -54,10 +57,12 @@ class Batch:
         if request.batch > request.full_batch and rows is not None:
             # Only attackers have larger batches, and they need not follow the DataLoader.
             rows = random.integers(len(examples), size=len(rows) * request.batch // request.full_batch)
-        if classes is None:
-            self.rows = random.integers(len(examples), size=request.batch) if rows is None else rows
-            return
-        self.rows = classes.for_batch(self.poison, random, request.batch if rows is None else len(rows))
+        count = request.batch if rows is None else len(rows)
+        if classes:
+            rows = classes.for_batch(self.poison, random, count, request.class_weights)
+        elif labels and request.class_weights:
+            rows = labels.draw(random, count, request.class_weights)
+        self.rows = random.integers(len(examples), size=count) if rows is None else rows
 
     def drawing(self, function: Callable[..., float], *arguments: Any) -> float:
         """Calls a function with the batch's random numbers."""

@@ -34,6 +34,7 @@ from .descent import Descent
 from .optimizer import Optimizer, needs_closure
 from .program import Program
 from .public import load_public
+from .site_labels import SiteLabels, is_adjustable
 from .survey import common_names
 
 if TYPE_CHECKING:
@@ -73,6 +74,8 @@ class Training:
         self.examples: dict[tuple[str, int | str], Examples | None] = {}
         # By worker, for those that draw by class.
         self.classes: dict[int, RowsByClass] = {}
+        # By worker, for those whose labels may be adjusted.
+        self.labels: dict[int, SiteLabels] = {}
         # By worker and draw: each extra batch of an attack has its own optimizer.
         self.workers: dict[tuple[int, int], WorkerState] = {}
         self.networks[""] = self.make_network()
@@ -138,11 +141,13 @@ class Training:
         validation = self.validate(runtime.network, request) if self.program.validate else None
         # Reduced work omits the batches that the node would omit.
         first = request.full_local_steps - request.local_steps if request.descent else 0
+        classes = self.classes_of(own, request)
+        labels = self.labels_of(own, request, classes)
         # All at once, since that is much faster than between the gradients, which fill the caches.
         batches = [
             PrivateBatch(runtime, mechanism, request, number)
             if mechanism
-            else Batch(runtime, own, request, number, self.make_network, self.classes_of(own, request))
+            else Batch(runtime, own, request, number, self.make_network, classes, labels)
             for number in range(first, first + request.local_steps)
         ]
         if not own.is_screened and isinstance(batches[0], Batch):
@@ -165,7 +170,12 @@ class Training:
         if mechanism:
             return mechanism.answer(runtime.resets)
         return GradientAnswer(
-            mean_loss(losses), validation, training_examples=len(own), left_out=len(own.skipped), resets=runtime.resets
+            mean_loss(losses),
+            validation,
+            training_examples=len(own),
+            **labels.count(request) if labels else {},
+            left_out=len(own.skipped),
+            resets=runtime.resets,
         )
 
     def finish(self, request: GradientRequest) -> GradientAnswer:
@@ -187,14 +197,23 @@ class Training:
             if request.balances_classes:
                 purpose = "training.public_examples" if examples.public else "training.balance"
                 check_sampler(examples, purpose)
-            classes = RowsByClass(examples, purpose, self.program.loss)
+            classes = RowsByClass(examples, purpose)
             own_rows = classes.rows[classes.rows < len(examples)]
             batch, rows = examples.at((own_rows if len(own_rows) else classes.rows)[[0, -1]], replaces=True)
             network = self.network_of(request.worker.index)
-            classes.check_outputs(network.predict(batch) or [], len(rows))
+            classes.check_outputs(network.predict(batch) or [], len(rows), is_adjustable(self.program.loss))
             network.load(request.parameters)
             self.classes[request.worker.index] = classes
         return self.classes[request.worker.index]
+
+    def labels_of(self, examples: Examples, request: GradientRequest, classes: RowsByClass | None) -> SiteLabels | None:
+        """The worker's labels; None unless they may be adjusted. Local layers should predict for their own site."""
+        index = request.worker.index
+        if not request.counts_classes or not is_adjustable(self.program.loss) or self.network_of(index).local:
+            return None
+        if index not in self.labels:
+            self.labels[index] = SiteLabels(examples, self.program.loss, classes)
+        return self.labels[index]
 
     def begin_worker(self, request: GradientRequest) -> WorkerState:
         if not request.privacy:

@@ -140,7 +140,8 @@ struct Checker {
         report(.result, number, "ended without the final model")
       }
     case .send, .forward, .garble, .leak, .computeGradient, .schedule, .save, .warn, .persistGenerations, .enter,
-      .keepCheckpoint, .keepSharedCheckpoints, .persistSigningLimit, .persistStatement, .persistResult, .reject:
+      .adjustLabels, .keepCheckpoint, .keepSharedCheckpoints, .persistSigningLimit, .persistStatement, .persistResult,
+      .reject:
       break
     }
   }

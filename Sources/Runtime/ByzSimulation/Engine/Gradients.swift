@@ -54,8 +54,17 @@ struct Gradients {
         return sample
       }
     }
-    if queues.isEmpty { compute() } else { queues[node % queues.count].async(execute: compute) }
+    perform(for: node, compute)
     return promise
+  }
+
+  func adjustLabels(of node: Int, to reference: ClassShares) {
+    guard let source = sources[node] else { return }
+    perform(for: node) { source.source.labels?.adjust(to: reference) }
+  }
+
+  private func perform(for node: Int, _ work: @escaping @Sendable () -> Void) {
+    if queues.isEmpty { work() } else { queues[node % queues.count].async(execute: work) }
   }
 
   /// Waits until no thread computes a gradient any more.

@@ -80,6 +80,8 @@ extension Simulation {
           promise, step: step, draw: draw, node: node, incarnation: nodes[node].incarnation,
           generation: nodes[node].session.generation),
         at: now + VirtualTime(milliseconds: count * each))
+    case .adjustLabels(let reference):
+      gradients.adjustLabels(of: node, to: reference)
     case .schedule(.fault(let number), let milliseconds):
       insert(.timer(.fault(number)), for: node, afterMilliseconds: Double(milliseconds))
     case .schedule(let timer, let milliseconds):

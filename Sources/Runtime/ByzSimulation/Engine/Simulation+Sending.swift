@@ -35,8 +35,12 @@ extension Simulation {
     if isHonest[sender], duplicateDetector?.isDuplicate(envelope, from: sender, to: receiver) == true {
       checker.report(.uniqueness, sender, "sent \(roster.id(receiver)) a vector again while it was in flight")
     }
-    // Counts do not influence a run, so they must not influence later random numbers.
-    let previous: SeededGenerator? = if case .counts = message { network.generator } else { nil }
+    // No node waits for these messages, so they must not change the timing of later ones.
+    let previous: SeededGenerator? =
+      switch message {
+      case .counts, .classShares: network.generator
+      default: nil
+      }
     defer { if let previous { network.generator = previous } }
     let claimed = !isHonest[sender] && network.uniform() < Self.falseClaims ? network.drawNode() : sender
     let delivery = Delivery(

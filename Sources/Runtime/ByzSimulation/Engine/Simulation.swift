@@ -344,8 +344,7 @@ package final class Simulation {
       }
       let hasLeft = draw == 0 && (sample.hasLeft || step >= topology.schedule.leaves[roster.id(node)] ?? .max)
       if hasLeft { agreement?.promptWorkers.remove(roster.id(node)) }
-      try feed(
-        hasLeft ? .left(step: step) : sample.event(step: step, draw: draw), to: node)
+      for event in hasLeft ? [.left(step: step)] : sample.events(step: step, draw: draw) { try feed(event, to: node) }
     case .delivery(let delivery):
       try deliver(delivery)
     case .reconnection(let peer, let node):

@@ -79,7 +79,8 @@ extension TraceDigest {
       add(draw)
     case .event(.left): add(15)
     // The messages that cause and follow a notice cover it.
-    case .notified, .warned, .event(.restored), .event(.saved), .event(.listed), .event(.cannotSign), .event(.vouched):
+    case .notified, .warned, .event(.classShares), .event(.restored), .event(.saved), .event(.listed),
+      .event(.cannotSign), .event(.vouched):
       break
     case .entered(let generation, _): add(16 << 32 | generation)
     case .event(.timer(let timer)): add(timer)
@@ -138,6 +139,7 @@ extension TraceDigest {
     case .counts(let counts):
       add(24 << 32)
       add(counts)
+    case .classShares: add(64 << 32)
     case .increment(let step, _): add(62 << 32 | step)
     case .incrementRequest(let step, let base):
       add(63 << 32 | step)

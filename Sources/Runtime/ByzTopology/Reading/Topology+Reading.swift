@@ -148,6 +148,9 @@ extension Topology {
     let hasShortForm = training.section["momentum"].value.map { $0.entries == nil } ?? false
     if hasShortForm { leftToProgram.remove(.momentumCoefficient) }
     fitDefaultsToLength()
+    if training.section["balance"].value == nil {
+      self.training.balance = EarlierReleases.defaultBalance(of: training.parameters, in: format) ?? defaultBalance
+    }
     self = computing(with: self.model(of: nil))
     if knowsSteps { faults.check(steps: self.training.steps, includingFile: !hasStoredLength) }
     if let problem = privacyProblem { training.section["privacy"].report(problem) }

@@ -28,8 +28,10 @@ package struct Codec: Sendable {
   package var maxFrameBytes: Int {
     max(
       WireFormat.maxFrameBytes(dimension: gatherLength), areVectorsSigned ? maxStatementsBytes : 0,
-      configuration.maxAgreementMessageBytes, usesPieces ? 0 : configuration.momentumBytes)
+      configuration.maxAgreementMessageBytes, usesPieces ? 0 : configuration.momentumBytes, maxSharesBytes)
   }
+
+  private var maxSharesBytes: Int { ClassShares.bytesPerClass * configuration.maxClasses }
 
   private var maxStatementsBytes: Int { SignedStatement.length * configuration.maxStatements }
 
@@ -107,6 +109,7 @@ extension Codec {
     case .generation: header(.generation)
     case .statements(let topic, _): header(.statements, elements: Int(topic.rawValue))
     case .counts: header(.counts)
+    case .classShares: header(.classShares)
     case .ping(let step): header(.ping, step: step)
     case .pong(let step): header(.pong, step: step)
     case .left(let step): header(.left, step: step)
@@ -322,6 +325,11 @@ extension Codec {
       guard let payload, payload.count == MomentumCounts.length else { throw .payloadLength(payload?.count ?? 0) }
       guard let counts = MomentumCounts(payload, steps: configuration.training.steps) else { throw .counts }
       return .counts(counts)
+    case .classShares:
+      try requireNothing(in: fields, nil)
+      guard let payload, payload.count <= maxSharesBytes else { throw .payloadLength(payload?.count ?? 0) }
+      guard let shares = ClassShares(payload) else { throw .classShares }
+      return .classShares(shares)
     case .ping: return .ping(step: try step(of: fields, without: payload))
     case .pong: return .pong(step: try step(of: fields, without: payload))
     case .left: return .left(step: try step(of: fields, without: payload))

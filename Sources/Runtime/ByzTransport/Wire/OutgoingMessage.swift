@@ -84,6 +84,7 @@ extension Message {
     case .done([]): nil
     case .statements(_, let statements), .done(let statements): SharedBytes(statements.flatMap(\.bytes))
     case .counts(let counts): SharedBytes(counts.bytes)
+    case .classShares(let shares): SharedBytes(shares.bytes)
     case .request, .incrementRequest, .ping, .pong, .left: nil
     }
   }

@@ -83,6 +83,8 @@ package enum WireFormat {
     case pong = 41
     /// The payload has a `LinkState` for each of the sender's peers. The elements are 1 if it only tests its links.
     case claims = 42
+    /// The payload is `ClassShares`.
+    case classShares = 43
     /// The peer's topology differs. The payload is the digest that it sent.
     case refusal = 64
 
@@ -96,7 +98,7 @@ package enum WireFormat {
       case .finalModel, .finalModelRequest: true
       case .momentumAgreement, .gatherAgreement, .momentumInput, .gatherInput, .gatherModelHash, .ping, .pong: false
       case .modelHash, .resumption, .generation, .statements, .counts, .left, .done, .hello, .refusal,
-        .credit, .claims:
+        .credit, .claims, .classShares:
         false
       }
     }
@@ -146,6 +148,8 @@ package enum WireError: Error, Equatable, Sendable {
   case statement
   /// No server of the run can have the `MomentumCounts` in the payload.
   case counts
+  /// The payload is not valid `ClassShares`.
+  case classShares
   /// No server of the run can send the `AgreementMessage` in the payload.
   case agreement
   /// No node can say this about its links.
@@ -166,6 +170,7 @@ package enum WireError: Error, Equatable, Sendable {
     case .payloadLength: "payloadLength"
     case .statement: "statement"
     case .counts: "counts"
+    case .classShares: "classShares"
     case .agreement: "agreement"
     case .claims: "claims"
     }

@@ -30,7 +30,7 @@ package struct TriedAttack: Hashable, Sendable {
     .init("equivocating-growth"),
     .init("resonant-inflation"), .init("resonant-growth"), .init("split-view", of: [.worker, .server]),
     .init("wedge", of: [.worker, .server]), .init("false-votes", of: [.worker, .server]),
-    .init("shut-out", of: [.worker, .server]),
+    .init("shut-out", of: [.worker, .server]), .init("false-shares"),
     .init("split-view:withhold=1,turn=0", of: [.worker, .server]), .init("lock-out:onset=0"), .init("burst-inflation"),
     .init("smoothed-fang"), .init("little-is-enough", with: "search=1"),
     .init("burst-inflation:every=0,weight=1,window=20"), .init("fang"),
@@ -78,12 +78,12 @@ package struct TriedAttack: Hashable, Sendable {
     }
   }
 
-  /// The fault that forges the vectors, if this attack only changes who gets them and when.
+  /// The fault that forges the vectors, if this attack changes only other messages, or who gets a vector and when.
   private func forgery(of role: Role, in quorums: Quorums, absent: Int) -> String? {
     let workers = quorums.workers
     return switch (faultName, role) {
     case ("false-votes", .server): "split-growth"
-    case ("false-votes", .worker): absent > 0 ? "lock-out:absent=\(absent)" : "lock-out"
+    case ("false-votes", .worker), ("false-shares", .worker): absent > 0 ? "lock-out:absent=\(absent)" : "lock-out"
     case ("shut-out", .worker): "lock-out:known=\(workers.count - 2 * workers.byzantine),absent=\(workers.byzantine)"
     default: nil
     }

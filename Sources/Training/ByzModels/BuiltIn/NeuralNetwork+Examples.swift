@@ -14,16 +14,17 @@ struct NetworkGradientSource: GradientSource {
   private let publicExamples: [Int]
   /// The indices of the worker's examples and the public ones, by class.
   private let classes: [Int: [Int]]
-  /// The same indices in groups. A batch draws a group for each of its examples.
+  /// The same indices, for each class that has examples, in ascending order.
+  private let sortedClasses: [(key: Int, value: [Int])]
+  /// Without an adjustment, a batch draws one of these groups for each of its examples.
   private let groups: [[Int]]
-  /// Nil if all groups are drawn equally often.
-  private let adjustment: LogitAdjustment?
+  let labels: LabelAdjuster?
   /// Memory for batches, which all workers of a process reuse while it is still in a cache.
   private static let pool = Mutex<[ImageBatch]>([])
 
   /// - Parameters:
   ///   - share: the ascending indices of the worker's examples, at least one; nil for all.
-  ///   - publicExamples: the indices of the examples that all workers have. They need `Balance.classes`.
+  ///   - publicExamples: the indices of the examples that all workers have. They need a `balance`.
   init(
     model: Perceptron, dataset: Dataset, share: [Int]? = nil, publicExamples: [Int] = [], sampler: BatchSampler,
     balance: Balance = .none
@@ -35,8 +36,14 @@ struct NetworkGradientSource: GradientSource {
     let share = share ?? Array(0..<dataset.count)
     ownCount = share.count
     classes = Dictionary(grouping: share + Set(publicExamples).subtracting(share).sorted()) { Int(dataset.labels[$0]) }
-    groups = balance == .classes ? classes.sorted { $0.key < $1.key }.map(\.value) : [share]
-    adjustment = publicExamples.isEmpty ? nil : LogitAdjustment(classes.mapValues(\.count), classes: model.classes)
+    sortedClasses = classes.sorted { $0.key < $1.key }
+    groups = balance == .classes || !publicExamples.isEmpty ? sortedClasses.map(\.value) : [share]
+    labels = LabelAdjuster(balance, hasPublicExamples: !publicExamples.isEmpty)
+    func counts(of indices: some Sequence<Int>) -> [Int] {
+      indices.reduce(into: Array(repeating: 0, count: model.classes)) { $0[Int(dataset.labels[$1])] += 1 }
+    }
+    labels?.count(
+      ClassCounts(own: counts(of: Set(share).subtracting(publicExamples)), public: counts(of: publicExamples)))
   }
 
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
@@ -45,19 +52,26 @@ struct NetworkGradientSource: GradientSource {
     var batch = Self.pool.withLock { $0.popLast() } ?? ImageBatch()
     defer { Self.pool.withLock { $0.append(batch) } }
     batch.fill(from: dataset, at: try indices(step: step, draw: draw, poison: poison, work: work))
-    batch.scoreOffsets = adjustment?.offsets ?? []
+    batch.scoreOffsets = labels?.adjustment?.offsets ?? []
     if let poison { batch.apply(poison, among: model.classes) }
     var sample = model.gradient(at: parameters, on: batch)
     sample.trainingExamples = ownCount
+    labels?.complete(&sample)
     return sample
+  }
+
+  private func usualIndices(step: Int, draw: Int, work: WorkSize?) -> [Int] {
+    guard let adjustment = labels?.adjustment else {
+      return sampler.indices(from: groups, step: step, draw: draw, work: work)
+    }
+    let weights = sortedClasses.map { adjustment.weights[$0.key] * Double($0.value.count) }
+    return sampler.indices(from: sortedClasses.map(\.value), weights: weights, step: step, draw: draw, work: work)
   }
 
   private func indices(step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws -> [Int] {
     func drawn(from examples: [Int]) -> [Int] { sampler.indices(from: [examples], step: step, draw: draw, work: work) }
     func drawn(ofClass label: Int?) throws -> [Int] {
-      guard let label else {
-        return sampler.indices(from: groups, weights: adjustment?.weights, step: step, draw: draw, work: work)
-      }
+      guard let label else { return usualIndices(step: step, draw: draw, work: work) }
       guard let examples = classes[label] else {
         throw Failure(description: "worker-\(sampler.worker) attacks the class \(label), but has no example of it")
       }
@@ -73,27 +87,6 @@ struct NetworkGradientSource: GradientSource {
     case .flippedLabels, .backdoor, .relabel, nil:
       return try drawn(ofClass: nil)
     }
-  }
-}
-
-/// Balances classes of very different sizes, partly by drawing and partly by the loss.
-///
-/// A class with n examples is drawn in proportion to w = n^(1/4), and the loss adds log w to its score. The model then
-/// predicts as if all classes were equally frequent, but ten public examples are not drawn as often as a thousand
-/// others. With the exponent 1/2, sites differ so much again that `lock-out` does more harm than with plain balancing.
-///
-/// Source: Menon et al., "Long-tail learning via logit adjustment" (ICLR 2021, arXiv 2007.07314).
-private struct LogitAdjustment {
-  /// For each class that has examples, in ascending order.
-  let weights: [Double]
-  /// For each class of the model. One without examples counts as having one.
-  let offsets: [Float]
-
-  /// - Parameter counts: the number of examples by class.
-  init(_ counts: [Int: Int], classes: Int) {
-    func weight(of label: Int) -> Double { Double(counts[label] ?? 1).squareRoot().squareRoot() }
-    weights = counts.keys.sorted().map(weight)
-    offsets = (0..<classes).map { Float(ElementaryFunctions.log(weight(of: $0))) }
   }
 }
 

@@ -14,6 +14,8 @@ final class ValidatingSource: GradientSource {
     evaluator = NetworkEvaluator(model: source.model, dataset: heldOut)
   }
 
+  var labels: LabelAdjuster? { source.labels }
+
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {

@@ -59,6 +59,9 @@ extension FuzzTarget {
       case .counts(let counts):
         try demand(
           counts.bytes.elementsEqual(payload) && counts.isPossible(in: Run.steps), "the payload is not \(counts)")
+      case .classShares(let shares):
+        try demand(shares.bytes.elementsEqual(payload), "the payload is not \(shares)")
+        try demand(shares.values.allSatisfy { 0...1.001 ~= $0 }, "\(shares) are not shares")
       case .request, .incrementRequest, .ping, .pong, .left:
         try demand(frames.count == 1, "\(message) has a payload")
       }
@@ -126,6 +129,7 @@ private enum Run {
       case .done([]): return [[0] + header]
       case .statements(_, let statements), .done(let statements): return [[8] + header + statements.flatMap(\.bytes)]
       case .counts(let counts): return [[8] + header + counts.bytes]
+      case .classShares(let shares): return [[8] + header + shares.bytes]
       case .request, .incrementRequest, .ping, .pong, .left: return [[0] + header]
       }
     }
@@ -145,6 +149,7 @@ private enum Run {
       return frames(sender, .vector(kind, step: 3, vector)) + frames(asker, .request(kind, step: 99))
     } + frames(server, .hash(.model, step: 5, Statement.Hash(digest))) + frames(worker, .left(step: 5))
       + frames(worker, .done([])) + frames(worker, .done(statements)) + claimed + increments
+      + frames(worker, .classShares(ClassShares(proportionalTo: [1, 0, 3])!))
       + frames(server, .counts(counts)) + messages.flatMap { frames(server, .agreement($0)) }
       + frames(server, .input(InstanceID(.momentum, step: 3), vector, of: .worker(6)))
       + frames(server, .generation(GenerationVote(GenerationRecord(entered: 1, ready: 2), isComplaining: true)))
@@ -189,6 +194,7 @@ private enum Run {
     var training = TrainingParameters(
       steps: steps, gatherEvery: 10, learningRate: LearningRate(initial: 1), momentum: nil)
     training.precision = precision
+    training.balance = .adjusted
     var settings = ProtocolSettings(kind: kind)
     settings.memoryCheckEvery = 10
     let rule: any AggregationRule = isWeighted ? FederatedAveraging() : MinimumDiameterAveraging()

@@ -1,0 +1,53 @@
+/// Lets a worker train as if its classes had the shares r of a reference, partly by drawing and partly by the loss.
+///
+/// A class with n examples is drawn in proportion to n^(1/4) r^(3/4), and the cross-entropy adds log(drawn share / r)
+/// to its logit. The model then predicts for r, whatever the worker's own shares are. With the exponent 1/2 in place of
+/// 1/4, sites differ so much again that `lock-out` does more harm. With 0, few examples would be drawn too often.
+///
+/// Source: Menon et al., "Long-tail learning via logit adjustment" (ICLR 2021, arXiv 2007.07314).
+package struct LabelAdjustment: Hashable, Sendable {
+  /// By class: how many times as often as without adjustment each of its examples is drawn.
+  package let weights: [Double]
+  /// By class: what the loss adds to its logit.
+  package let offsets: [Float]
+
+  /// The largest weight. The few examples of a class are often stray labels, unless they are public.
+  private static let maxWeight = 4.0
+  /// The number of examples that a class without any counts as having.
+  private static let minCount = 0.25
+  /// The share that a class counts as having if the reference has less.
+  private static let minShare = 1e-6
+  /// The number of times that the weights are scaled to a mean of 1 and limited.
+  private static let rounds = 30
+
+  /// Nil if there are no public examples, and the worker's own could be a random sample of the reference. So IID data
+  /// are drawn as without adjustment.
+  ///
+  /// - Parameter reference: a share for each of the classes in `counts`.
+  init?(_ counts: ClassCounts, to reference: [Double]) {
+    let reference = reference.map { max($0, Self.minShare) }
+    let examples = zip(counts.own, counts.public).map { Double($0 + $1) }
+    guard counts.public.contains(where: { $0 > 0 }) || Self.differ(examples, from: reference) else { return nil }
+    let total = examples.reduce(0, +)
+    let counted = examples.map { max($0, Self.minCount) }
+    var weights = zip(reference, counted).map { share, count in
+      let root = (share / count).squareRoot()
+      return root * root.squareRoot()
+    }
+    for _ in 0..<Self.rounds {
+      let scale = total / zip(examples, weights).reduce(0) { $0 + $1.0 * $1.1 }
+      weights = zip(weights, counts.public).map { $1 > 0 ? scale * $0 : min(scale * $0, Self.maxWeight) }
+    }
+    self.weights = weights
+    offsets = weights.indices.map { Float(ElementaryFunctions.log(counted[$0] * weights[$0] / total / reference[$0])) }
+  }
+
+  /// The G-test: for a random sample of C classes, G has about the mean C - 1 and the variance 2 (C - 1). The limit is
+  /// five standard deviations above that mean.
+  private static func differ(_ examples: [Double], from reference: [Double]) -> Bool {
+    let total = examples.reduce(0, +)
+    let terms = zip(examples, reference).filter { $0.0 > 0 }.map { $0 * ElementaryFunctions.log($0 / (total * $1)) }
+    let mean = Double(examples.count - 1)
+    return 2 * terms.reduce(0, +) > mean + 5 * (2 * mean).squareRoot()
+  }
+}

@@ -1,0 +1,140 @@
+"""How programs count their classes, and apply the label adjustment that their node has computed."""
+
+import numpy as np
+import pytest
+import torch
+from node import Failed, Node
+from torch import nn
+from torch.utils.data import DataLoader, Dataset, Subset, TensorDataset, WeightedRandomSampler
+
+import byzsgd
+
+# The input of an example says which one it is. Only the third has the class 1.
+INPUTS = torch.eye(5)
+LABELS = torch.tensor([0, 0, 1, 0, 0])
+DATASET = TensorDataset(INPUTS, LABELS)
+# Both classes are then drawn equally often, and a model of zeros gives class 0 the probability 3/4.
+ADJUSTMENT = {"class_weights": [0.625, 2.5], "logit_offsets": [np.log(3), 0]}
+# For each example, how often it is drawn, times that probability minus its label.
+GRADIENT = np.array([1 / 8, 1 / 8, 1 / 2, 1 / 8, 1 / 8]) * [-1 / 4, -1 / 4, 3 / 4, -1 / 4, -1 / 4]
+CROSS_ENTROPY = nn.CrossEntropyLoss()
+
+
+def node_with(data, loss=CROSS_ENTROPY, logits=2, batch=100, **facts):
+    node = Node(lambda: byzsgd.train(lambda: nn.Linear(5, logits, bias=False), loss, lambda worker: data), batch=batch)
+    node.gradient_facts.update(facts, counts_classes=True)
+    return node
+
+
+def counts(node, step=0):
+    node.begin_gradient(np.zeros(node.length), step)
+    return node.answer().get("class_counts")
+
+
+def mean_gradient(node):
+    """That of the weights of the first logit."""
+    return np.mean([node.gradient(np.zeros(node.length), step)[0][:5] for step in range(30)], axis=0)
+
+
+@pytest.mark.parametrize(
+    "data",
+    [(INPUTS, LABELS), list(zip(INPUTS, LABELS)), DataLoader(Subset(DATASET, [4, 3, 2, 1, 0] * 20), 100, shuffle=True)],
+)
+def test_examples_of_any_form_are_counted_and_adjusted(data):
+    with node_with(data, **ADJUSTMENT) as node:
+        np.testing.assert_allclose(mean_gradient(node), GRADIENT, atol=0.025)
+        first, second = counts(node)
+    assert first == 4 * second
+
+
+def test_a_single_logit_gets_the_difference_of_the_offsets():
+    with node_with((INPUTS, LABELS.float()[:, None]), nn.BCEWithLogitsLoss(), logits=1, **ADJUSTMENT) as node:
+        np.testing.assert_allclose(mean_gradient(node), -GRADIENT, atol=0.025)
+        assert counts(node) == [4, 1]
+
+
+def test_the_model_decides_the_number_of_classes_and_ignored_labels_do_not_count():
+    with node_with((INPUTS, LABELS), nn.CrossEntropyLoss(ignore_index=1), logits=3) as node:
+        assert counts(node) == [4, 0, 0]
+
+
+def test_counting_changes_no_batch():
+    with node_with(list(zip(INPUTS, LABELS))) as counting, node_with(list(zip(INPUTS, LABELS))) as plain:
+        plain.gradient_facts["counts_classes"] = False
+        np.testing.assert_array_equal(mean_gradient(counting), mean_gradient(plain))
+
+
+@pytest.mark.parametrize(
+    ("data", "loss"),
+    [
+        (DATASET, nn.CrossEntropyLoss(torch.tensor([1.0, 4.0]))),
+        (DATASET, nn.CrossEntropyLoss(label_smoothing=0.1)),
+        (DATASET, nn.MultiMarginLoss()),
+        ((INPUTS, torch.full((5, 2), 0.5)), CROSS_ENTROPY),
+        ((INPUTS, torch.ones(5, 2)), nn.BCEWithLogitsLoss()),
+        (DataLoader(DATASET, 5, sampler=WeightedRandomSampler([1] * 5, 5)), CROSS_ENTROPY),
+    ],
+)
+def test_other_losses_targets_and_samplers_are_left_alone(data, loss):
+    with node_with(data, loss) as node:
+        assert [counts(node, step) for step in range(2)] == [None, None]
+
+
+class Huge(Dataset):
+    """Its first quarter has the class 1."""
+
+    def __len__(self):
+        return 4_000_000
+
+    def __getitem__(self, row):
+        return INPUTS[0], int(row < 1_000_000)
+
+
+def test_a_large_data_set_is_counted_by_a_growing_sample():
+    with node_with(Huge(), batch=500) as node:
+        found = [counts(node, step) for step in range(3)]
+    assert [sum(each) for each in found] == [500, 1000, 1500]
+    assert found[-1][1] / 1500 == pytest.approx(0.25, abs=0.04)
+
+
+def script(labels=LABELS, classes=2):
+    def program():
+        model = nn.Linear(5, 2, bias=False)
+        optimizer = torch.optim.SGD(model.parameters(), 1)
+        run = byzsgd.join(model)
+        adjusted = run.adjust(labels.repeat(20), classes)
+        loader = run.loader(DataLoader(Subset(DATASET, list(range(5)) * 20), 100, sampler=adjusted))
+        for _ in run.epochs(1):
+            for inputs, targets in loader:
+                optimizer.zero_grad()
+                nn.functional.cross_entropy(adjusted(model(inputs)), targets).backward()
+                optimizer.step()
+                run.step()
+
+    return program
+
+
+def test_a_script_gets_the_same_adjustment():
+    with Node(script()) as node:
+        node.gradient_facts.update(ADJUSTMENT, counts_classes=True)
+        np.testing.assert_allclose(mean_gradient(node), GRADIENT, atol=0.025)
+        assert counts(node, 30) == [80, 20]
+
+
+def test_outside_of_a_run_the_sampler_only_shuffles():
+    adjusted = byzsgd.join(nn.Linear(5, 2)).adjust([0, 1] * 20, classes=2)
+    assert sorted(adjusted) == list(range(40)) != list(adjusted)
+    assert torch.equal(adjusted(INPUTS[:, :2]), INPUTS[:, :2])
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"labels": LABELS / 2}, "one class for each example"),
+        ({"labels": 2 * LABELS}, "the labels go up to 2"),
+        ({"classes": 3}, "classes=3, but the logits are"),
+    ],
+)
+def test_a_script_with_other_classes_is_rejected(options, message):
+    with pytest.raises(Failed, match=message), Node(script(**options)) as node:
+        node.gradient(np.zeros(10))

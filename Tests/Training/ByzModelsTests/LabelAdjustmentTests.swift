@@ -1,0 +1,62 @@
+import ByzNumerics
+import ByzProtocol
+import Foundation
+import Testing
+
+@testable import ByzModels
+
+@Suite struct LabelAdjustmentTests {
+  private func adjustment(_ own: [Int], public: [Int]? = nil, to reference: [Double]) -> LabelAdjustment? {
+    LabelAdjustment(ClassCounts(own: own, public: `public`)!, to: reference)
+  }
+
+  /// With 81 and 16 examples and equal shares, the classes are drawn as 3 to 2.
+  @Test func theOffsetsMakeUpForWhatDrawingLeaves() throws {
+    let found = try #require(adjustment([81, 16], to: [0.5, 0.5]))
+    let drawn = zip(found.weights, [81.0, 16]).map { $0 * $1 / 97 }
+    #expect(zip(drawn, [0.6, 0.4]).allSatisfy { abs($0 - $1) < 1e-9 })
+    #expect(zip(found.offsets, [1.2, 0.8]).allSatisfy { abs(Double($0) - log($1)) < 1e-6 })
+  }
+
+  @Test func onlyPublicExamplesAreDrawnMoreThanFourTimesAsOften() throws {
+    let stray = try #require(adjustment([9_984, 16, 0], to: [0.5, 0.25, 0.25]))
+    #expect(stray.weights.suffix(2) == [4, 4])
+    #expect(abs(Double(stray.offsets[1]) - log(4 * 16 / 10_000 / 0.25)) < 1e-6)
+    #expect(abs(Double(stray.offsets[2]) - log(1 / 10_000 / 0.25)) < 1e-6)
+    let shared = try #require(adjustment([9_984, 0], public: [16, 16], to: [0.5, 0.5]))
+    #expect(abs(shared.weights[1] * 16 / 10_016 - 2 / 12.0) < 1e-9)
+  }
+
+  @Test(arguments: [[0.5, 0.5], [0.998, 0.002], [0.6, 0.25, 0.1, 0.04, 0.009, 0.001]], [30, 3_000])
+  func randomSamplesOfTheReferenceAreHardlyEverAdjusted(reference: [Double], size: Int) {
+    var generator = SeededGenerator(seed: 1)
+    let ends = reference.indices.map { reference[...$0].reduce(0, +) }
+    let adjusted = (0..<200).count { _ in
+      var counts = reference.map { _ in 0 }
+      for number in (0..<size).map({ _ in Double(generator.uniform()) }) {
+        counts[ends.firstIndex { number < $0 } ?? 0] += 1
+      }
+      return adjustment(counts, to: reference) != nil
+    }
+    #expect(adjusted <= 4)
+  }
+
+  @Test func aSiteIsWarnedOnceOfAScarceClassThatIsNotPublic() throws {
+    let labels = try #require(LabelAdjuster(.adjusted, hasPublicExamples: true))
+    labels.count(ClassCounts(own: [5, 5, 10], public: [0, 1, 0]))
+    labels.adjust(to: ClassShares(proportionalTo: [1, 1, 1], isScarce: [false, true, true])!)
+    var sample = GradientSample(gradient: Vector([0]), loss: 0)
+    for _ in 0..<2 { labels.complete(&sample) }
+    #expect(sample.classShares?.values == [0.25, 0.25, 0.5])
+    #expect(sample.warnings.map { $0.prefix { $0 != ":" } } == ["too few sites have the class 2"])
+  }
+
+  @Test func balancedClassesShowNoShares() throws {
+    let labels = try #require(LabelAdjuster(.classes, hasPublicExamples: true))
+    labels.count(ClassCounts(own: [80, 15], public: [1, 1]))
+    var sample = GradientSample(gradient: Vector([0]), loss: 0)
+    labels.complete(&sample)
+    #expect(sample.classShares == nil)
+    #expect(labels.adjustment == adjustment([80, 15], public: [1, 1], to: [0.5, 0.5]))
+  }
+}
