@@ -19,12 +19,18 @@ import Testing
   }
 
   @Test func onlyPublicExamplesAreDrawnMoreThanFourTimesAsOften() throws {
-    let stray = try #require(adjustment([9_984, 16, 0], to: [0.5, 0.25, 0.25]))
+    let stray = try #require(adjustment([9_984, 16, 0], to: [0.9, 0.05, 0.05]))
     #expect(stray.weights.suffix(2) == [4, 4])
-    #expect(abs(Double(stray.offsets[1]) - log(4 * 16 / 10_000 / 0.25)) < 1e-6)
-    #expect(abs(Double(stray.offsets[2]) - log(1 / 10_000 / 0.25)) < 1e-6)
+    #expect(abs(Double(stray.offsets[1]) - log(4 * 16 / 10_000 / 0.05)) < 1e-6)
+    #expect(abs(Double(stray.offsets[2]) - log(1 / 10_000 / 0.05)) < 1e-6)
     let shared = try #require(adjustment([9_984, 0], public: [16, 16], to: [0.5, 0.5]))
     #expect(abs(shared.weights[1] * 16 / 10_016 - 2 / 12.0) < 1e-9)
+  }
+
+  /// The site lacks 90 % of the reference. With offsets of log(1 / 1,000), its loss would hardly have a gradient.
+  @Test func aSiteWithOneOfTenClassesStillTellsItFromTheOthers() throws {
+    let found = try #require(adjustment([10_000] + Array(repeating: 0, count: 9), to: Array(repeating: 0.1, count: 10)))
+    #expect(found.offsets.dropFirst().allSatisfy { abs(Double($0) - 5 * log(0.9)) < 0.01 })
   }
 
   @Test(arguments: [[0.5, 0.5], [0.998, 0.002], [0.6, 0.25, 0.1, 0.04, 0.009, 0.001]], [30, 3_000])

@@ -17,6 +17,9 @@ package struct LabelAdjustment: Hashable, Sendable {
   private static let minCount = 0.25
   /// The share that a class counts as having if the reference has less.
   private static let minShare = 1e-6
+  /// No offset is below this many times the logarithm of the part of the reference that the worker's batches lack. A
+  /// site with few classes would otherwise hardly tell them from the others, and where all are such, nobody would.
+  private static let lackingExponent = 5.0
   /// The number of times that the weights are scaled to a mean of 1 and limited.
   private static let rounds = 30
 
@@ -39,7 +42,10 @@ package struct LabelAdjustment: Hashable, Sendable {
       weights = zip(weights, counts.public).map { $1 > 0 ? scale * $0 : min(scale * $0, Self.maxWeight) }
     }
     self.weights = weights
-    offsets = weights.indices.map { Float(ElementaryFunctions.log(counted[$0] * weights[$0] / total / reference[$0])) }
+    let drawn = zip(counted, weights).map { $0 * $1 / total }
+    let lacking = zip(reference, drawn).reduce(0) { $0 + max(0, $1.0 - $1.1) }
+    let minOffset = Self.lackingExponent * ElementaryFunctions.log(max(lacking, Self.minShare))
+    offsets = zip(drawn, reference).map { Float(max(minOffset, ElementaryFunctions.log($0 / $1))) }
   }
 
   /// The G-test: for a random sample of C classes, G has about the mean C - 1 and the variance 2 (C - 1). The limit is
