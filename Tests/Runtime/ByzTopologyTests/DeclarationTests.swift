@@ -30,8 +30,9 @@ import Testing
   /// A value that a field can have besides its default.
   private func otherValue(_ schema: JSONValue) throws -> String {
     if case .list(let parts)? = schema["anyOf"] { return try otherValue(parts[0]) }
+    // The default of `balance` depends on other fields, so the schema does not have it.
     if case .list(let choices)? = schema["enum"],
-      case .text(let name)? = choices.last(where: { $0 != schema["default"] })
+      case .text(let name)? = choices.first(where: { $0 != schema["default"] && $0 != .text("adjusted") })
     {
       return name
     }
