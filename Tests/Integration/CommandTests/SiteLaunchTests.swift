@@ -65,7 +65,8 @@ import Testing
     for node in strangers { _ = try node.wait() }
 
     // The first launchers would wait ten minutes for gamma to fetch the model. No site needs another call.
-    try sites.propose("second")
+    // The longer grace period ensures that the worker of beta signs a vector, however late it starts.
+    try sites.propose("second", ["--set", "quorum.start_grace_ms=600000"])
     let second = try launch("second", at: all)
     defer { end(second) }
     for launcher in second { try launcher.succeed() }
