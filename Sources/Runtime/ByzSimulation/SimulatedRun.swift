@@ -88,6 +88,7 @@ package final class SimulatedRun {
         sources.append((node, source))
         return ObservedSource(source: source) { step, model, sample in
           self.records[node]?.note(detailsOf: sample)
+          if step == 0 { try? self.directory.confirm(shares: sample.shareChecksums, of: node) }
           if let epsilon = sample.epsilon { self.records[node]?.note(epsilon: epsilon, step: step) }
           guard let result = sample.validation else { return }
           self.records[node]?.note(validation: result, step: step)

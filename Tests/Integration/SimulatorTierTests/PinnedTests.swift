@@ -14,6 +14,8 @@ import Testing
 
   private static let names = ((try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? [])
     .filter { $0.hasSuffix(".yaml") }.map { String($0.dropLast(5)) }.sorted()
+  private static let fullDisks = ["final-model-beside-a-hidden-quorum", "finished-servers-forget-on-full-disks"]
+  private static let stalls = ["known-stall"] + fullDisks
 
   /// - Parameter backsOff: false to repeat requests every `retry_ms`, which is the timing that showed the bugs.
   private static func run(
@@ -25,7 +27,7 @@ import Testing
     return (topology, Swarm.run(topology, hooks: hooks))
   }
 
-  @Test(arguments: names.filter { $0 != "known-stall" }, [true, false])
+  @Test(arguments: names.filter { !stalls.contains($0) }, [true, false])
   func fixedBugsDoNotReturn(name: String, backsOff: Bool) throws {
     let (topology, result) = try Self.run(name, backsOff: backsOff)
     #expect(result.violations.isEmpty, "\(result.violations)")
@@ -37,13 +39,19 @@ import Testing
   }
 
   /// Most scenarios were found without an agreement on inputs.
-  @Test(arguments: names.filter { $0 != "known-stall" }) func fixedBugsDoNotReturnWithAgreement(name: String) throws {
+  @Test(arguments: names.filter { !stalls.contains($0) }) func fixedBugsDoNotReturnWithAgreement(name: String) throws {
     guard try TopologyFile(path: "\(Self.directory)/\(name).yaml").read().protocolKind == .paper else { return }
     let (_, result) = try Self.run(name, set: ["protocol=agreed", "quorum.servers=null"])
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 45) }
+  /// Servers without room for the final model, and restarted ones whose peers have exited, do not finish.
+  @Test(arguments: fullDisks) func aStallOnFullDisksViolatesNothing(name: String) throws {
+    let (_, result) = try Self.run(name)
+    #expect(result.violations.isEmpty, "\(result.violations)")
+  }
+
+  @Test func allArePinned() { #expect(Self.names.count == 48) }
 
   @Test(arguments: [
     ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),

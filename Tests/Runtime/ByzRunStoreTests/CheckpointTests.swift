@@ -48,21 +48,21 @@ import Testing
   }
 
   @Test func theCheckpointOfAQuorumOutlastsNewerOnesAndAFullDisk() throws {
-    let topology = try topology(steps: 100)
+    let topology = try topology(steps: 200)
     try directory.makeDirectory(of: .server(0))
     directory.markCommonStep(0, of: .server(0), in: topology)
-    for step in stride(from: 10, through: 80, by: 10) {
+    for step in stride(from: 10, through: 120, by: 10) {
       try directory.write(Checkpoint(step: step, model: Vector([1])), of: .server(0), in: topology)
       if step <= 20 { directory.markCommonStep(step, of: .server(0), in: topology) }
     }
-    #expect(directory.checkpointSteps(of: .server(0), in: topology) == [20, 50, 60, 70, 80])
+    #expect(directory.checkpointSteps(of: .server(0), in: topology) == [20, 30, 40, 50, 60, 90, 100, 110, 120])
     #expect(throws: WriteFailure.self) {
       try directory.makingRoom(for: .server(0), in: topology) { throw WriteFailure(path: "x", Errno.noSpace) }
     }
-    #expect(directory.checkpointSteps(of: .server(0), in: topology) == [20, 80])
+    #expect(directory.checkpointSteps(of: .server(0), in: topology) == [20, 120])
   }
 
-  @Test func aSharedCheckpointMakesRoomOnlyForTheFinalModel() throws {
+  @Test func aSharedCheckpointOutlastsNewerOnesAndAFullDisk() throws {
     let topology = try topology(steps: 100)
     try directory.makeDirectory(of: .server(0))
     for step in stride(from: 10, through: 80, by: 10) {
@@ -70,12 +70,8 @@ import Testing
       if step <= 20 { directory.markSharedSteps([step], of: .server(0), in: topology) }
     }
     #expect(directory.checkpointSteps(of: .server(0), in: topology) == [20, 50, 60, 70, 80])
-    for (isFinal, left) in [(false, [20, 80]), (true, [80])] {
-      try? directory.makingRoom(for: .server(0), in: topology, isFinal: isFinal) {
-        throw WriteFailure(path: "x", Errno.noSpace)
-      }
-      #expect(directory.checkpointSteps(of: .server(0), in: topology) == left)
-    }
+    try? directory.makingRoom(for: .server(0), in: topology) { throw WriteFailure(path: "x", Errno.noSpace) }
+    #expect(directory.checkpointSteps(of: .server(0), in: topology) == [20, 80])
   }
 
   /// The initial model needs no file, so servers without files would otherwise agree on step 0.

@@ -29,7 +29,7 @@ extension Checkpoint {
   package static let kept = 4
 
   /// How many checkpoints a node keeps at most, besides those that `DiskListings` shares with single servers.
-  package static let maxCount = 4 * kept + 1
+  package static let maxCount = 5 * kept + 1
 
   /// The steps whose checkpoints are kept: the newest ones, and the newest that all nodes save, so that stopped servers
   /// have one in common.
@@ -40,13 +40,13 @@ extension Checkpoint {
   ///   - current: the step that the node has just saved. Later checkpoints are of an earlier generation. They are kept
   ///     separately, so that they evict no new ones, and the run can still return to them.
   ///   - common: the newest step that a quorum of servers is known to have saved, which may be 0; nil for a worker.
-  ///     That checkpoint stays, or else the next one.
+  ///     That checkpoint stays, and so do the next few: other servers may already know that a quorum has one of those.
   package static func kept(
     of steps: some Collection<Int>, savedEvery every: Int, at current: Int = .max, common: Int? = nil
   ) -> Set<Int> {
     let groups = [steps.filter { $0 <= current }.sorted(), steps.filter { $0 > current }.sorted()]
     let newest = groups.flatMap { $0.suffix(kept) + $0.filter { every > 0 && $0 % every == 0 }.suffix(kept) }
-    return Set(newest + steps.filter { $0 >= common ?? .max }.sorted().prefix(1))
+    return Set(newest + steps.filter { $0 >= common ?? .max }.sorted().prefix(1 + kept))
   }
 
   /// The checkpoint to delete next on a full disk; nil if only those are left that a node never gives up: that of

@@ -24,7 +24,7 @@ extension RunDirectory {
       checkpoint.secondMoment.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "second_moment.") },
       checkpoint.aggregate.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "aggregate.") },
     ].compactMap(\.self)
-    try makingRoom(for: node, in: topology, isFinal: checkpoint.step == topology.training.steps) {
+    try makingRoom(for: node, in: topology) {
       try Safetensors.write(
         parts, metadata: metadata(of: node, step: checkpoint.step, in: topology),
         to: self.checkpoint(of: node, step: checkpoint.step))
@@ -62,9 +62,7 @@ extension RunDirectory {
   }
 
   /// Calls `write`, and while the disk is full, deletes a `Checkpoint.expendable` of `node` and tries again.
-  ///
-  /// - Parameter isFinal: whether it writes the final model. No attacker may take the room for that by its listing.
-  func makingRoom(for node: NodeID, in topology: Topology, isFinal: Bool = false, _ write: () throws -> Void) throws {
+  func makingRoom(for node: NodeID, in topology: Topology, _ write: () throws -> Void) throws {
     while true {
       do {
         return try write()
@@ -72,7 +70,7 @@ extension RunDirectory {
         let expendable = Checkpoint.expendable(
           of: checkpointSteps(of: node, in: topology), savedEvery: topology.settings.checkpointEvery,
           common: commonStep(of: node, in: topology),
-          shared: isFinal ? [] : Set(steps(of: .sharedStep, node, in: topology)))
+          shared: Set(steps(of: .sharedStep, node, in: topology)))
         guard let expendable, unlink(checkpoint(of: node, step: expendable)) == 0 else { throw failure }
       }
     }

@@ -21,12 +21,10 @@ struct Disk {
   ///
   /// - Parameter keepsFreedSpace: nil unless the disk is full. Says whether no other program takes the space of a
   ///   deleted file.
-  mutating func save(
-    _ checkpoint: Checkpoint, savedEvery every: Int, isFinal: Bool = false, keepsFreedSpace: (() -> Bool)? = nil
-  ) -> Bool {
-    let shared = isFinal ? [] : sharedSteps
+  mutating func save(_ checkpoint: Checkpoint, savedEvery every: Int, keepsFreedSpace: (() -> Bool)? = nil) -> Bool {
     while let keepsFreedSpace {
-      guard let step = Checkpoint.expendable(of: steps, savedEvery: every, common: commonStep, shared: shared) else {
+      guard let step = Checkpoint.expendable(of: steps, savedEvery: every, common: commonStep, shared: sharedSteps)
+      else {
         return false
       }
       loseCheckpoint(of: step)

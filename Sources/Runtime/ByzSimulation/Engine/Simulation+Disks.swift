@@ -19,7 +19,7 @@ extension Simulation {
     if listsDisk(node) { disk.commonStep = disk.commonStep ?? 0 }
     let saved = checkpoints.filter {
       disk.save(
-        $0, savedEvery: configuration.settings.checkpointEvery, isFinal: $0.step == configuration.training.steps,
+        $0, savedEvery: configuration.settings.checkpointEvery,
         keepsFreedSpace: isFull ? { self.network.uniform() < 0.5 } : nil)
     }
     nodes[node].disk = disk

@@ -100,8 +100,12 @@ extension Simulation {
   private func couldServe(_ holder: Int, _ node: Int) -> Bool {
     guard let resultAt = nodes[holder].resultAt else { return false }
     let linger = VirtualTime(milliseconds: Double(configuration.settings.lingerMilliseconds))
-    // A node that has lost its disk may have said that it is done.
-    let hasForgotten = nodes[node].diskLosses > 0 || hasFailure(of: node, where: \.losesCheckpoints)
+    // A node that has lost its disk, or had no room for its result, may have said that it is done.
+    let disk = nodes[node].disk
+    let lacksRoom =
+      disk.promised?.hasCompleted == true && listsDisk(node)
+      && !disk.steps.contains(configuration.training.steps)
+    let hasForgotten = nodes[node].diskLosses > 0 || hasFailure(of: node, where: \.losesCheckpoints) || lacksRoom
     if let exit = nodes[holder].endedAt, exit < resultAt + linger, !hasForgotten { return true }
     guard let end = [nodes[holder].endedAt, nodes[node].endedAt].compactMap(\.self).min() else { return true }
     let turns = VirtualTime(milliseconds: Double(roster.all.count * configuration.settings.retryMilliseconds))
