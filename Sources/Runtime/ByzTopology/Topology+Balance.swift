@@ -12,7 +12,7 @@ extension Topology {
   /// Why this run cannot have that field, as a sentence; nil if it can.
   var balanceProblem: String? { (training.balance == .none ? nil : balanceObstacle) ?? publicExamplesObstacle }
 
-  /// The value of an omitted `training.balance`. Where nobody may attack, workers need not show their class shares.
+  /// The value of an omitted `training.balance`. Workers reveal their class shares only if some may be Byzantine.
   var defaultBalance: Balance {
     if training.publicExamples != nil { return .adjusted }
     let isUseful = quorums.workers.byzantine > 0 && !rule.isWeighted
@@ -43,11 +43,11 @@ extension Topology {
       return "cannot be combined with training.privacy: examples of rare classes would be drawn more often than "
         + "epsilon assumes; leave out one of the two"
     }
-    let isLeftToScript = training.balance == .adjusted && training.publicExamples == nil && !isFlowerApp
+    let isLeftToScript = training.balance == .adjusted && training.publicExamples == nil
     guard drawsOwnBatches, !isLeftToScript else { return nil }
-    return "\(isFlowerApp ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, and "
-      + (training.publicExamples == nil ? "" : "let it add them to its data, and ")
-      + "give its DataLoader a WeightedRandomSampler, as \(Self.nonIIDDataGuide) shows"
+    return "\(isFlowerApp ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, and let "
+      + (training.publicExamples == nil ? "it " : "it add them to its data and ")
+      + "adjust its labels, as \(Self.nonIIDDataGuide) shows"
   }
 
   private var publicExamplesObstacle: String? {

@@ -269,6 +269,8 @@ package struct GradientSample: Sendable {
   package var validation: Evaluation?
   /// The shares of the worker's classes, if it adjusts its labels to the servers' reference.
   package var classShares: ClassShares?
+  /// Checksums of the rows that the user's program has taken from common data sets.
+  package var shareChecksums: [Int] = []
   /// How often the user's program has reset its optimizer since the previous sample.
   package var resets = 0
   /// New warnings from the user's program.

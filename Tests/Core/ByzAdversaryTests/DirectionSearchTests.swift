@@ -63,7 +63,7 @@ import Testing
     #expect([0, 1, 2, 9].map { search(Average(), dimension: 1, absent: $0).arriving } == [5, 4, 3, 3])
   }
 
-  @Test func predictsTheMemoryOfTheServers() {
+  @Test func predictsTheMemoryOfTheServers() throws {
     let rule = GuardedMinimumDiameterAveraging()
     let search = search(rule, dimension: 8)
     var predicted = RuleMemory()
@@ -77,8 +77,9 @@ import Testing
       _ = rule.aggregate(
         vectors + [vectors[5]], tolerating: 2, in: AggregationContext(senders: Array(0..<7)), updating: &actual)
     }
-    #expect(actual.lastingDeviations(of: 0..<7) != nil)
-    #expect(predicted.lastingDeviations(of: 0..<7) == actual.lastingDeviations(of: 0..<7))
+    // The order of the inputs changes the rounding of their weights.
+    let pairs = try zip(#require(predicted.lastingDeviations(of: 0..<7)), #require(actual.lastingDeviations(of: 0..<7)))
+    #expect(pairs.allSatisfy { $0.distance(to: $1) < 1e-5 })
   }
 
   /// How far the sum of 200 aggregates of the default rule is along a constant direction, beyond the honest means.
@@ -92,7 +93,7 @@ import Testing
       let observed = StepObservation(step: step, samples: drawn(5, of: 500, seed: UInt64(step)))
       let moments = LittleIsEnough.moments(of: observed.samples)
       let others = search.others(knowing: observed, moments)
-      let each = search.disguised(along: direction, ratchets: false, among: others, memory: memory)
+      let each = search.disguised(along: direction, as: .steering, among: others, memory: memory)
       #expect((each == nil) == (step == 0), "there are no deviations in the first step")
       let forgeries = each ?? [moments.mean, moments.mean]
       let context = AggregationContext(senders: Array(0..<7))
@@ -109,6 +110,41 @@ import Testing
     #expect(0.2..<0.45 ~= shift, "\(shift)")
   }
 
+  /// Honest workers never change element 0. Returns the attackers' distances from the honest mean in each step, and
+  /// their usual distance at the end, in units of the largest honest one.
+  private func pushes(as kind: Disguise.Kind) throws -> (steps: [Vector], usual: Double) {
+    let search = search(GuardedMinimumDiameterAveraging(), dimension: 100)
+    var memory = RuleMemory()
+    let steps = (0..<60).map { step in
+      let samples = drawn(5, of: 100, seed: UInt64(step)).map { $0.scaling(0..<1, by: 0) }
+      let moments = LittleIsEnough.moments(of: samples)
+      let others = search.others(knowing: StepObservation(step: step, samples: samples), moments)
+      let each = search.disguised(along: Vector(repeating: 1, count: 100), as: kind, among: others, memory: memory)
+      search.predict(&memory, after: each ?? [moments.mean], among: others)
+      return each?[0].adding(-1, times: moments.mean) ?? moments.mean.scaled(by: 0)
+    }
+    let squares = try #require(memory.histories(of: 0..<7)).map(\.usualSquare)
+    return (steps, (squares[5] / squares.prefix(5).max()!).squareRoot())
+  }
+
+  @Test func onlyAttacksOnTheAllowancePushUnusedWeights() throws {
+    #expect(try pushes(as: .ratchet).steps.allSatisfy { $0[0] == 0 })
+    let allowance = try pushes(as: .allowance)
+    #expect(allowance.steps.contains { $0[0] > 0 })
+    #expect(allowance.usual < 1.1)
+  }
+
+  /// An honest worker is about 10 from the mean, and the median about 3.
+  @Test func savingAttackersTakeFewAndLargeSteps() throws {
+    let lengths = try pushes(as: .saving).steps.dropFirst(20).map(\.norm)
+    #expect(lengths.count { $0 > 15 } == 2, "\(lengths)")
+    #expect(lengths.count { $0 < 5 } == 38, "\(lengths)")
+  }
+
+  @Test(arguments: [4, 10, 500]) func savingAttackersPushInARunOfAnyLength(steps: Int) {
+    #expect((1..<steps - 1).contains { !Disguise.Kind.saving.isQuiet(at: $0, of: steps) })
+  }
+
   @Test func aRatchetIsNeverBehindTheHonestMedian() throws {
     let search = search(GuardedMinimumDiameterAveraging(), dimension: 100)
     let vectors = drawn(7, of: 100, seed: 1)
@@ -121,7 +157,8 @@ import Testing
     let others = search.others(knowing: observed, moments)
     let median = CoordinatewiseMedian().aggregate(observed.samples, tolerating: 0).vector
     for ratchets in [false, true] {
-      let each = try #require(search.disguised(along: direction, ratchets: ratchets, among: others, memory: memory))
+      let each = try #require(
+        search.disguised(along: direction, as: ratchets ? .ratchet : .steering, among: others, memory: memory))
       #expect(each.count == 2 && each[0] != each[1])
       #expect(each.allSatisfy { y in (0..<100).allSatisfy { (y[$0] - median[$0]) * direction[$0] >= 0 } } == ratchets)
     }

@@ -91,8 +91,10 @@ import Testing
         for (k, value) in zip(tensor, excess) { result[k] += length > allowance ? value * allowance / length : value }
       }
       let sums = q.map { $0.reduce(0, +) }
+      let p = DistanceMatrix(squaredBetween: inputs).guardFit(tolerating: f)
       for (index, sender) in senders.enumerated() {
-        let u = min(1, robustMaximum(sums) / sums[index])
+        let usual = robustMaximum(sums)
+        let u = min(1, usual / sums[index]) * max(p.weights[index], 1 - p.squaredRadius / usual)
         for k in coordinates {
           deviations[sender][k] = 0.999 * deviations[sender][k] + u * (x[index][k] - result[k])
           squares[sender][k] = Double(Float(bitPattern: Float(squares[sender][k]).bitPattern & 0xFFFF_0000))
@@ -179,12 +181,14 @@ import Testing
     let points = (0..<n).map { index in (0..<d).map { _ in Double(Float(index + 1) * generator.normal()) } }
     func dot(_ a: [Double], _ b: [Double]) -> Double { zip(a, b).reduce(0) { $0 + $1.0 * $1.1 } }
     var expected = points.map { _ in 1.0 }
+    var squaredRadius = 0.0
     for round in 0..<20 {
       let center = (0..<d).map { k in dot(expected, points.map { $0[k] }) / expected.reduce(0, +) }
       let offsets = points.map { zip($0, center).map(-) }
       let squares = offsets.map { dot($0, $0) }
-      let limited = squares.map { max($0, squares.sorted(by: >)[f]) }
-      let b = limited.map { squares.sorted(by: >)[f] / $0 }
+      squaredRadius = squares.sorted(by: >)[f]
+      let limited = squares.map { max($0, squaredRadius) }
+      let b = limited.map { squaredRadius / $0 }
       expected = (0..<n).map { i in
         let terms = (0..<n).filter { $0 != i }.map { j -> Double in
           let product = max(0, dot(offsets[i], offsets[j]))
@@ -193,8 +197,9 @@ import Testing
         return b[i] / (1 + (round < 10 ? 0 : 2) * terms.reduce(0, +))
       }
     }
-    let found = weights(points.map { Vector($0.map(Float.init)) }, f: f)
-    #expect(zip(found, expected).allSatisfy { abs($0 - $1 / expected.max()!) < 1e-6 }, "\(found)")
+    let found = DistanceMatrix(squaredBetween: points.map { Vector($0.map(Float.init)) }).guardFit(tolerating: f)
+    #expect(zip(found.weights, expected).allSatisfy { abs($0 - $1 / expected.max()!) < 1e-6 }, "\(found)")
+    #expect(abs(found.squaredRadius / squaredRadius - 1) < 1e-5)
   }
 
   /// A far point in the direction of an honest one must not take that one's weight either.
@@ -293,6 +298,35 @@ import Testing
     }
     #expect(abs(sums[0] / 500 - 1 / 7) < 0.03, "\(sums)")
     #expect(sums[1] == 0)
+  }
+
+  /// In each step, one sender in turn is 30 further out in element 0. The others differ by `noise` in 100 elements.
+  @Test(arguments: [(0.01, 0.9...1.0), (1.5, 0.2...0.6)] as [(Float, ClosedRange<Double>)])
+  func anOutlierCountsFullyOnlyIfTheOthersAreCloserThanUsual(noise: Float, expected: ClosedRange<Double>) throws {
+    var generator = SeededGenerator(seed: 9)
+    var memory = RuleMemory()
+    var counted = 0.0
+    for step in 0..<210 {
+      let inputs = (0..<7).map { Vector([$0 == step % 7 ? 30 : 0] + (0..<100).map { _ in noise * generator.normal() }) }
+      let before = memory.lastingDeviations(of: [step % 7])?[0][0] ?? 0
+      let result = aggregate(inputs, f: 2, updating: &memory)
+      let after = try #require(memory.lastingDeviations(of: [step % 7]))[0][0]
+      if step >= 140 { counted += Double((after - 0.999 * before) / (30 - result[0])) / 70 }
+    }
+    #expect(expected ~= counted, "\(counted)")
+  }
+
+  @Test func aHistoryKnowsHowFarItsSenderMayGo() throws {
+    var memory = RuleMemory()
+    func step(_ lead: Double) throws -> SenderHistory {
+      let inputs = Array(repeating: Vector([0, 0, 0]), count: 3) + [Vector([0.6, 0, 0.8]).scaled(by: Float(lead))]
+      _ = aggregate(inputs, f: 1, updating: &memory)
+      return try #require(memory.histories(of: [3]))[0]
+    }
+    let first = try step(2)
+    #expect(abs(first.usualSquare - 4) < 0.04)
+    #expect(first.distance(raisingUsualSquareTo: 1) == 0)
+    #expect(abs(try step(first.distance(raisingUsualSquareTo: 9)).usualSquare - 9) < 0.09)
   }
 
   /// An attacker that has long sent the median has small usual distances, and so the full weight.

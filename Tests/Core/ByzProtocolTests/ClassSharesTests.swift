@@ -67,6 +67,12 @@ import Testing
     #expect(answers(at: 10)[.worker(3)] == shares(1, 1))
   }
 
+  @Test mutating func aWorkerThatKeepsChangingItsReportGetsFewReferences() {
+    _ = answers(at: 1, after: [0: shares(1, 3), 1: shares(3, 1), 2: shares(1, 1), 3: shares(1, 1)])
+    let steps = (2..<500).filter { answers(at: $0, after: [3: shares(1000, 1000 + Double($0))])[.worker(0)] != nil }
+    #expect(steps == [10, 20, 50, 120, 270])
+  }
+
   @Test mutating func aReportOfOtherClassesOrOfAConvictedWorkerCountsAsAbsent() {
     var convicting = self
     let honest = [0: shares(1, 3), 1: shares(2, 2), 2: shares(3, 1)]

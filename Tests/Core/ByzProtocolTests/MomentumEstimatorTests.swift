@@ -132,6 +132,19 @@ import Testing
     #expect(server.step == 1 && server.model == Vector([-2, 20]))
   }
 
+  @Test func serversThatTrustAllWorkersAverageStatistics() {
+    let configuration = ProtocolConfiguration(
+      quorums: Quorums(servers: (1, 0), workers: (3, 0)), training: training(nil), settings: ProtocolSettings(),
+      rule: MinimumDiameterAveraging(), dimension: 2, statistics: 1)
+    var server = ServerMachine(0, configuration, model: Vector([0, 5]))
+    _ = server.handle(.start, at: .zero)
+    for (worker, statistic) in [Float(0), 0, 30].enumerated() {
+      _ = server.handle(
+        .received(.vector(.momentum, step: 0, Vector([2, statistic])), from: .worker(worker)), at: .zero)
+    }
+    #expect(server.model == Vector([-2, 10]))
+  }
+
   @Test func decaysThenClips() {
     var estimator = MomentumEstimator(training(nil, clip: 1, decay: 0.5))
     // (0 + 0.5 * 6, 0 + 0.5 * 8) = (3, 4) has norm 5.

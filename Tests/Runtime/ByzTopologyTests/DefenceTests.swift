@@ -44,7 +44,7 @@ import Testing
       (network, .adjusted), ([program], .adjusted), ([script], .adjusted), ([], .none),
       (network + ["workers.byzantine=0"], .none), (network + ["training.aggregation=fedavg"], .none),
       (network + ["workers.byzantine=0", "training.public_examples=10"], .adjusted),
-      ([program, "training.privacy={clip: 1, epsilon: 1}"], .none), (["model={flower: app}"], .none),
+      ([program, "training.privacy={clip: 1, epsilon: 1}"], .none), (["model={flower: app}"], .adjusted),
       (network + ["format=4"], .none), (network + ["format=4", "training.public_examples=10"], .classes),
     ] as [([String], Balance)]) func labelsAreAdjustedWhereThatHelps(assignments: [String], expected: Balance) throws
   {
@@ -56,7 +56,7 @@ import Testing
     arguments: [
       (["training={steps: 10, local_steps: 2, cooldown_steps: 21}"], "cooldown_steps: must be at most the run's 20"),
       (["training.balance=classes"], "training.balance: needs examples with classes"),
-      ([script, "training.balance=classes"], "WeightedRandomSampler"),
+      ([script, "training.balance=classes"], "let it adjust its labels"),
       ([program, "training={balance: classes, privacy: {clip: 1, epsilon: 1}}"], "combined with training.privacy"),
       ([program, "training={balance: adjusted, privacy: {clip: 1, epsilon: 1}}"], "combined with training.privacy"),
       ([script, "training.public_examples=10"], "public_examples: a script with byzsgd.join draws its own batches"),

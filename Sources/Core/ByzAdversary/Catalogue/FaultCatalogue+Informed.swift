@@ -36,9 +36,10 @@ extension Parameter {
   /// The parameter `disguise` of attacks that use a `DirectionSearch`, with `kind` as its default.
   static func disguise(_ kind: Disguise.Kind) -> Parameter {
     .integer(
-      "disguise", kind.rawValue, in: 0...2,
+      "disguise", kind.rawValue, in: 0...4,
       "how it hides from a rule that remembers earlier steps: 0 not at all, 1 by keeping its lasting deviation "
-        + "like an honest worker's, 2 by also staying ahead of the honest median")
+        + "like an honest worker's, 2 by also staying ahead of the honest median, 3 by also using all of the rule's "
+        + "allowance, in any coordinate, 4 like 3, but by keeping quiet and then taking one large step")
   }
 }
 

@@ -114,23 +114,27 @@ struct DirectionSearch: Sendable {
     moments.mean.adding(far, times: direction.signs(times: moments.deviation))
   }
 
-  /// A vector for each attacker from `Disguise`; nil if the rule has no lasting deviations, or they have no effect.
+  /// A vector for each attacker from `Disguise`; nil if that is off, or the rule has no lasting deviations that act.
   ///
-  /// - Parameter ratchets: whether to replace each coordinate that lags behind the honest median, as seen along
-  ///   `direction`, by that median. The rule's clamp then keeps the aggregate from falling behind it.
-  func disguised(along direction: Vector, ratchets: Bool, goal: Double? = nil, among others: Others, memory: RuleMemory)
-    -> [Vector]?
-  {
+  /// If `kind` ratchets, each coordinate that lags behind the honest median, as seen along `direction`, is replaced by
+  /// that median. The rule's clamp then keeps the aggregate from falling behind it.
+  func disguised(
+    along direction: Vector, as kind: Disguise.Kind, goal: Double? = nil, among others: Others, memory: RuleMemory
+  ) -> [Vector]? {
     let f = configuration.quorums.workers.byzantine
-    guard let deviations = memory.lastingDeviations(of: others.senders.map(\.index)), deviations.count > 2 * f + 1,
-      direction.norm > 0, direction.isFinite
+    guard kind != .off, let histories = memory.histories(of: others.senders.map(\.index)),
+      histories.count > 2 * f + 1, direction.norm > 0, direction.isFinite
     else { return nil }
     if rule.specification.rule.parameters["weight"] == 0 { return nil }
     guard others.momentums.allSatisfy(\.isFinite) else { return nil }
     let disguise = Disguise(
-      attackers: attackers.count, byzantine: f, direction: direction, distanceCache: distanceCache, goal: goal)
-    let forgeries = disguise.forgeries(among: others.momentums, moments: others.moments, deviations: deviations)
-    guard ratchets else { return forgeries }
+      kind: kind, attackers: attackers.count, byzantine: f, direction: direction, distanceCache: distanceCache,
+      goal: goal)
+    let forgeries =
+      kind.isQuiet(at: others.observed.step, of: configuration.training.steps)
+      ? attackers.map { _ in others.moments.mean }
+      : disguise.forgeries(among: others.momentums, moments: others.moments, histories: histories)
+    guard kind.ratchets else { return forgeries }
     return forgeries?.map { forgery in
       Vector.elementwise(forgery, others.median, direction) { forgery, median, direction in
         let lead = forgery - median

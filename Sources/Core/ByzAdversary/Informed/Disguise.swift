@@ -17,8 +17,24 @@ struct Disguise {
     case steering = 1
     /// They steer, and also keep each coordinate at or beyond the honest median in the direction of the attack.
     case ratchet = 2
+    /// Like `ratchet`, along the rule's allowance: they also push where honest workers hardly differ, and match the
+    /// largest usual distance of an honest worker, which makes the allowance as wide as they can.
+    case allowance = 3
+    /// Like `allowance`, but they send the honest mean in most steps, and spend the saved distance in one large step.
+    case saving = 4
+
+    var ratchets: Bool { rawValue >= Self.ratchet.rawValue }
+    var usesAllowance: Bool { rawValue >= Self.allowance.rawValue }
+
+    /// Whether attackers send the honest mean in `step`. A large step acts through the corrections that follow it, so
+    /// the last one comes half a period before the end.
+    func isQuiet(at step: Int, of steps: Int) -> Bool {
+      let period = max(1, min(Disguise.savingPeriod, steps / 2))
+      return self == .saving && (steps - 1 - step) % period != period / 2
+    }
   }
 
+  let kind: Kind
   let attackers: Int
   /// The rule's f.
   let byzantine: Int
@@ -34,8 +50,10 @@ struct Disguise {
 
   /// The share of the way to its goal that a deviation should go in one step.
   private static let pace: Float = 0.2
-  /// The limit of a goal's shape in each coordinate, in standard deviations. The rule clamps what is further out.
+  /// The limit of a goal's shape in each coordinate, in standard deviations, unless attackers use the allowance.
   private static let reach: Float = 2
+  /// With `Kind.saving`, the number of steps from one push to the next, unless the run is short.
+  private static let savingPeriod = 20
   /// With a `goal`, the longest step, in standard deviations of the honest momentums.
   private static let maxStep = 1.5
   /// The lengths that are tried, in root mean square distances of the honest vectors from their mean.
@@ -46,14 +64,17 @@ struct Disguise {
   /// - Parameters:
   ///   - honest: the other inputs of the rule.
   ///   - moments: their mean and standard deviation.
-  ///   - deviations: the lasting deviations of these, and then of the attackers.
-  func forgeries(among honest: [Vector], moments: Moments, deviations: [Vector]) -> [Vector]? {
+  ///   - histories: those of the honest senders, and then of the attackers.
+  func forgeries(among honest: [Vector], moments: Moments, histories: [SenderHistory]) -> [Vector]? {
+    let deviations = histories.map(\.deviation)
     let others = Array(deviations.prefix(honest.count))
     let (center, spread) = LittleIsEnough.moments(of: others)
     guard center.isFinite, spread.norm > 0, spread.isFinite else { return nil }
     let scale = spread.norm / direction.norm
+    let isLimited = !kind.usesAllowance
     let shape = Vector.elementwise(direction, spread) { direction, spread in
-      max(-Self.reach * spread, min(Float(Double(direction) * scale), Self.reach * spread))
+      let wanted = Float(Double(direction) * scale)
+      return isLimited ? max(-Self.reach * spread, min(wanted, Self.reach * spread)) : wanted
     }
     let parts = split(shape, among: deviations.count)
     let length =
@@ -63,6 +84,13 @@ struct Disguise {
       return goal == nil ? step : Vector.elementwise(step, direction) { $1 == 0 ? 0 : $0 }
     }
     guard steps.allSatisfy(\.norm.isFinite) else { return nil }
+    if kind.usesAllowance {
+      let widest = histories.prefix(honest.count).map(\.usualSquare).max() ?? 0
+      return zip(steps, histories.suffix(attackers)).map { step, own in
+        let factor = Float(own.distance(raisingUsualSquareTo: widest) / step.norm)
+        return moments.mean.adding(Float.minimum(kind == .saving ? 1 : Self.pace, factor), times: step)
+      }
+    }
     let factor =
       goal == nil
       ? strongestFactor(of: steps, beside: honest, atMost: Self.pace)

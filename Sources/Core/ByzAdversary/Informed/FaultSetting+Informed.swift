@@ -81,7 +81,7 @@ extension FaultSetting {
     splitting split: Split? = nil, along direction: @escaping Direction
   ) -> InformedAttack {
     let search = search
-    let disguise = Disguise.Kind(rawValue: number("disguise"))
+    let disguise = Disguise.Kind(rawValue: number("disguise")) ?? .off
     let servers = optional("equivocate") == 1 ? configuration.quorums.servers.count : 1
     let attackers = search.attackers
     let tries = configuration.isQuantized ? Int(optional("rounding") ?? 0) : 0
@@ -99,10 +99,7 @@ extension FaultSetting {
       return memories.enumerated().map { server, memory in
         let part = step < greedyStart ? direction.share(of: server, among: servers, run: rank.count) : direction
         if isFar { return copies(DirectionSearch.farVector(along: part, others.moments)) }
-        let disguised =
-          disguise != .off
-          ? search.disguised(along: part, ratchets: disguise == .ratchet, goal: goal, among: others, memory: memory)
-          : nil
+        let disguised = search.disguised(along: part, as: disguise, goal: goal, among: others, memory: memory)
         return disguised ?? copies(search.forgeries(along: part, among: others, memories: [memory])[0])
       }
     }

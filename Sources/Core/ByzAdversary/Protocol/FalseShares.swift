@@ -3,7 +3,8 @@ import ByzProtocol
 /// Claims that all examples are of one class, to move the reference of the label adjustment towards it.
 struct FalseShares: Fault {
   static let description = FaultDescription(
-    "false-shares", [.integer("label", nil, in: 0...1e9, "the class that it claims; by default the rarest one")],
+    "false-shares",
+    [.integer("label", nil, in: 0...1e9, "the class that it claims, at most the last one; by default the rarest")],
     traits: [.sendsHonestVectors], summary: "lies about the shares of the classes",
     details: "A worker reports that all its examples are of one class, and a server sends that as its reference. "
       + "This needs training.balance: adjusted. It changes no vector, so combine it with an attack that does."
@@ -38,7 +39,8 @@ struct FalseShares: Fault {
   }
 
   private func claim(like shares: ClassShares, to receivers: [NodeID]) -> [Action]? {
-    ClassShares(proportionalTo: shares.values.indices.map { $0 == label ? 1 : 0 }).map {
+    let claimed = label.map { min($0, shares.values.count - 1) }
+    return ClassShares(proportionalTo: shares.values.indices.map { $0 == claimed ? 1 : 0 }).map {
       [.send(.classShares($0), to: receivers)]
     }
   }

@@ -1,4 +1,9 @@
 extension DistanceMatrix {
+  struct GuardFit: Sendable {
+    let weights: [Double]
+    let squaredRadius: Double
+  }
+
   /// The number of iterations in each of the two phases of `guardWeights(tolerating:)`. In the first phase, the center
   /// converges quadratically to n - f close points, so this removes the pull even of a point at the largest float.
   private static let rounds = 10
@@ -22,13 +27,17 @@ extension DistanceMatrix {
   ///
   /// - Parameter f: less than `count`.
   /// - Complexity: O(n^2).
-  package func guardWeights(tolerating f: Int) -> [Double] {
+  package func guardWeights(tolerating f: Int) -> [Double] { guardFit(tolerating: f).weights }
+
+  /// `guardWeights(tolerating:)`, and its r^2.
+  func guardFit(tolerating f: Int) -> GuardFit {
     var weights = [Double](repeating: 1, count: count)
     var squares = weights
+    var limit = 0.0
     for round in 0..<2 * Self.rounds {
       writeSquaredDistances(fromMeanWith: weights, to: &squares)
-      let limit = squares.sorted()[count - 1 - f]
-      guard limit > 0 else { return squares.map { $0 > 0 ? 0 : 1 } }
+      limit = squares.sorted()[count - 1 - f]
+      guard limit > 0 else { return GuardFit(weights: squares.map { $0 > 0 ? 0 : 1 }, squaredRadius: 0) }
       for point in 0..<count {
         let own = max(limit, squares[point])
         var similarity = 0.0
@@ -41,7 +50,7 @@ extension DistanceMatrix {
       }
     }
     let largest = weights.reduce(0, max)
-    return weights.map { $0 / largest }
+    return GuardFit(weights: weights.map { $0 / largest }, squaredRadius: limit)
   }
 
   /// |y_i - c|^2 is the weighted mean of |y_i - y_j|^2, minus half of the weighted mean of those means.

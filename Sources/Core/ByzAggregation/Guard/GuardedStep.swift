@@ -17,6 +17,8 @@ struct GuardedStep: Sendable {
   /// The total weight of the steps in each q_i, with this one.
   private let totals: [Float]
   private let f: Int
+  /// The p_i and r^2.
+  private let present: DistanceMatrix.GuardFit
   /// The v_i divided by their sum.
   private let shares: [Float]
   private let weight, decay: Float
@@ -24,13 +26,14 @@ struct GuardedStep: Sendable {
   private let pieces: TensorPieces
 
   init(
-    inputs: [Vector], histories: [SenderHistory], f: Int, shares: [Float], weight: Float, decay: Float,
-    context: AggregationContext
+    inputs: [Vector], histories: [SenderHistory], f: Int, present: DistanceMatrix.GuardFit, shares: [Float],
+    weight: Float, decay: Float, context: AggregationContext
   ) {
     self.inputs = inputs
     self.histories = histories
     totals = histories.map(\.nextTotal)
     self.f = f
+    self.present = present
     self.shares = shares
     self.weight = weight
     self.decay = decay
@@ -88,7 +91,8 @@ struct GuardedStep: Sendable {
   /// The u_i for these Q_i, which may be infinite.
   private func weights(ofSquares squares: [Double]) -> [Float] {
     let limit = robustMaximum(of: squares)
-    return squares.map { $0 <= limit ? 1 : Float(limit / $0) }
+    let calm = present.squaredRadius < limit ? 1 - present.squaredRadius / limit : 0
+    return zip(squares, present.weights).map { Float(($0 <= limit ? 1 : limit / $0) * max($1, calm)) }
   }
 
   /// - Parameter sums: gets the sum of each q_i over `range`, and then the squared norm of the excess there.

@@ -34,6 +34,18 @@ package struct SenderHistory: Sendable {
   /// The total weight of the steps in q_i after one more.
   var nextTotal: Float { Self.retention * squares[0] + 1 }
 
+  /// Q_i, the sum of q_i.
+  package var usualSquare: Double {
+    squares.elements.dropFirst().reduce(0) { sum, pair in
+      sum + Double(Float(bitPattern: pair.bitPattern << 16)) + Double(Float(bitPattern: pair.bitPattern & 0xFFFF_0000))
+    }
+  }
+
+  /// The distance from the next clamped result with which Q_i becomes `square`; 0 if it stays above that.
+  package func distance(raisingUsualSquareTo square: Double) -> Double {
+    max(0, square + (square - usualSquare) * Double(nextTotal - 1)).squareRoot()
+  }
+
   /// Vectors to which a step can write the next history: those of `history` that nothing else refers to, or new ones.
   static func storage(reusing history: inout SenderHistory?, length: Int) -> SenderHistory {
     func deviation() -> Vector { Vector(uninitialized: length) { _ in } }

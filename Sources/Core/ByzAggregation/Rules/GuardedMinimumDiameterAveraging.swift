@@ -29,8 +29,14 @@ import ByzNumerics
 /// the (f + 1)-th largest usual distance in that tensor. A coordinate thus moves if f + 1 senders have changed it
 /// lately, and what is not allowed in one step stays in the deviations for the next.
 ///
-/// The u_i keep attackers from changing their deviations abruptly: u_i = min(1, U / Q_i), where Q_i is the sum of q_i,
-/// and U the (f + 1)-th largest Q_i. A sender may be far away in a rare step, if the others sometimes are, too.
+/// The u_i keep attackers from changing their deviations abruptly:
+///
+///     u_i = min(1, U / Q_i) max(p_i, 1 - r^2 / U)
+///
+/// Q_i is the sum of q_i, and U the (f + 1)-th largest Q_i. The p_i are the `guardWeights` of this step's inputs, and r
+/// is the (f + 1)-th largest distance from their center. So an input that stands out in its step counts little, unless
+/// most inputs are far closer together than usual. That is so with a rare class: each sender is far away in the few
+/// steps in which it meets one. Without the p_i, `lock-out` costs five more points under label skew.
 ///
 /// Without the gather's term, attackers could shift three of five servers, and let the other two correct an earlier
 /// shift. The median would keep the shift and drop the correction, in every gather. So the move counts as the
@@ -176,12 +182,13 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     let empty = given.contains { $0 == nil } ? SenderHistory(emptyOf: length) : nil
     let histories = given.compactMap { $0 ?? empty }
 
-    let selected = DiameterSearch(distances: context.squaredDistances(between: inputs), excluding: f).subset()
+    let distances = context.squaredDistances(between: inputs)
+    let selected = DiameterSearch(distances: distances, excluding: f).subset()
     let deviationWeights = context.squaredDistances(between: histories.map(\.deviation)).guardWeights(tolerating: f)
     let total = deviationWeights.reduce(0, +)
     let step = GuardedStep(
-      inputs: inputs, histories: histories, f: f, shares: deviationWeights.map { Float($0 / total) },
-      weight: Float(weight), decay: Float(decay), context: context)
+      inputs: inputs, histories: histories, f: f, present: distances.guardFit(tolerating: f),
+      shares: deviationWeights.map { Float($0 / total) }, weight: Float(weight), decay: Float(decay), context: context)
     let result = step.result(averaging: selected, writing: updated)
     let used = inputs.count > 3 * f ? selected : Array(inputs.indices)
     let weights = Weights(ofInputs: result.weights, ofDeviations: deviationWeights)

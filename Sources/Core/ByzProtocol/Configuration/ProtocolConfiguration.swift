@@ -39,8 +39,8 @@ package struct ProtocolConfiguration: Sendable {
   /// d: the number of parameters.
   package let dimension: Int
   /// How many of the last parameters are statistics of the model, such as running means. Servers take the
-  /// coordinate-wise median of the workers' statistics, or with `fedavg` their weighted average. Clipping, decay and
-  /// other rules do not apply to them.
+  /// coordinate-wise median of the workers' statistics, or their average if they trust all workers. Clipping, decay
+  /// and robust rules do not apply to them.
   package let statistics: Int
   /// Whether a momentum has one more element, the worker's weight. Its hash and signature so cover that weight.
   package let isWeighted: Bool

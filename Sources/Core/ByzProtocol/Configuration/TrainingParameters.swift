@@ -144,7 +144,7 @@ extension TrainingParameters {
         + "frequencies](../guides/non-iid-data.md#label-skew), if its loss is a cross-entropy. With `classes`, each "
         + "draws its own classes equally often, and the model predicts as if all were equally frequent. Default: "
         + "`adjusted`, if a worker may be Byzantine or there are public examples. It is `none` with `privacy` or "
-        + "`fedavg`, and for a Flower app.",
+        + "`fedavg`.",
       name: { $0.balance.rawValue }, take: { name, training in training.balance = Balance(rawValue: name) ?? .none }),
     FieldDeclaration(
       "examples_per_round", scope: .shared,

@@ -12,6 +12,9 @@ struct ShareReports: Sendable {
   private var unanswered: Set<NodeID> = []
   /// The reference, and for each class whether at most f_w workers can have it.
   private var current: (shares: [Double], isScarce: [Bool])?
+  /// The earliest step for the next reference, and the wait that follows that one. Each reference tells workers that
+  /// vary their reports something about the others', so the wait doubles each time.
+  private var nextUpdate = (step: 0, wait: 0)
 
   /// The number of iterations in `reference(of:tolerating:)`.
   private static let rounds = 10
@@ -31,13 +34,14 @@ struct ShareReports: Sendable {
     if reports.isEmpty { return [] }
     let workers = configuration.quorums.workerIDs
     let isFirstAndComplete = current == nil && reports.count == workers.count
-    if hasChanged, isFirstAndComplete || step.isMultiple(of: configuration.sharesInterval) {
+    if hasChanged, step >= nextUpdate.step, isFirstAndComplete || step.isMultiple(of: configuration.sharesInterval) {
       update(from: workers.filter { !convicted.contains($0) }.compactMap { reports[$0]?.values })
+      if current != nil { nextUpdate = (step + nextUpdate.wait, 2 * nextUpdate.wait + configuration.sharesInterval) }
     }
     guard let current else { return [] }
     defer { unanswered = [] }
     return unanswered.sorted().compactMap { worker in
-      // A site learns nothing about the classes that it lacks.
+      // A site is told only of the classes that it claims to have.
       let own = reports[worker]?.values ?? []
       let isScarce = current.isScarce.enumerated().map { $1 && $0 < own.count && own[$0] > 0 }
       return ClassShares(proportionalTo: current.shares, isScarce: isScarce).map {

@@ -160,7 +160,7 @@ package enum Action: Sendable {
   indirect case save(Checkpoint)
   /// Do not delete the checkpoint of this step until the next such action: it is the newest that a quorum has.
   case keepCheckpoint(step: Int)
-  /// Until the next such action, delete these checkpoints only to make room for the final model. See `DiskListings`.
+  /// Until the next such action, keep these checkpoints, also on a full disk. See `DiskListings`.
   case keepSharedCheckpoints(steps: Set<Int>)
   /// Tell the operator.
   indirect case warn(OperatorWarning)

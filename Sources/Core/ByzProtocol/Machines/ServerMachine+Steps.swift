@@ -65,13 +65,17 @@ extension ServerMachine {
     return result
   }
 
-  /// Appends the model's statistics, such as running means: the median of the workers' values, or their weighted
-  /// average.
+  /// Appends the model's statistics, such as running means: the median of the workers' values, or their average if
+  /// no worker may be Byzantine or the rule has no defence.
   private func appendingStatistics(of received: StepInputs, to trained: Vector) -> Vector {
     guard configuration.statistics > 0 else { return trained }
     let range = trained.count..<configuration.dimension
     let statistics = received.vectors.map { $0.vector.part(range) }
-    guard configuration.isWeighted else { return trained.joined(with: coordinatewiseMedian(of: statistics)) }
+    guard configuration.isWeighted else {
+      let isTrusting = configuration.quorums.workers.byzantine == 0 || configuration.rule.name == Average().name
+      guard isTrusting else { return trained.joined(with: coordinatewiseMedian(of: statistics)) }
+      return trained.joined(with: Average().aggregate(statistics, tolerating: 0, in: context(of: received)).vector)
+    }
     let average = configuration.rule.aggregate(statistics, tolerating: 0, in: context(of: received))
     return trained.joined(with: average.selected.isEmpty ? model.part(range) : average.vector)
   }

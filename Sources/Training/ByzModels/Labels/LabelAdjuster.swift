@@ -25,6 +25,13 @@ package final class LabelAdjuster {
   private var shares: ClassShares?
   private var reference: ClassShares?
   private var hasWarned = false
+  /// The number of samples with shares that have had no reference.
+  private var unanswered = 0
+
+  /// The beginning of each warning. A site should act on these before the run ends, so its launcher shows them at once.
+  package static let warningPrefix = "classes of the sites: "
+  /// The value of `unanswered` at which the worker warns. Servers make a reference within about ten steps.
+  private static let patience = 50
 
   /// Nil if the run adjusts no labels. With `Balance.classes` and public examples, it adjusts them to equal shares.
   package init?(_ balance: Balance, hasPublicExamples: Bool) {
@@ -54,16 +61,25 @@ package final class LabelAdjuster {
     adjustment = LabelAdjustment(counts, to: reference.values.map(Double.init))
   }
 
-  /// Adds the worker's shares to `sample`, and once a warning about its classes that too few sites have.
+  /// Adds the worker's shares to `sample`. It warns once if it gets no reference, and once of its classes that too few
+  /// sites have.
   package func complete(_ sample: inout GradientSample) {
     if balance == .adjusted { sample.classShares = shares }
+    if sample.classShares != nil, reference == nil {
+      unanswered += 1
+      if unanswered == Self.patience {
+        sample.warnings.append(
+          Self.warningPrefix + "this site's labels are not adjusted, since that needs reports from 2f + 1 workers, and "
+            + "answers from 2f + 1 servers; with label skew, attackers then do more harm")
+      }
+    }
     guard !hasWarned, let counts, let reference else { return }
     let scarce = zip(counts.public, reference.isScarce).enumerated().filter { $1.0 == 0 && $1.1 }.map { "\($0.offset)" }
     if scarce.isEmpty { return }
     hasWarned = true
     sample.warnings.append(
-      "too few sites have the class\(scarce.count == 1 ? "" : "es") \(shortList(scarce)): the rule cannot tell their "
-        + "updates from an attack, and the model may not learn such a class; add training.public_examples, or more "
-        + "sites that have it")
+      Self.warningPrefix + "too few have the class\(scarce.count == 1 ? "" : "es") \(shortList(scarce)), so the rule "
+        + "cannot tell their updates from an attack, and the model may not learn such a class; add public examples of "
+        + "it, as Documentation/guides/non-iid-data.md shows, or more sites that have it")
   }
 }

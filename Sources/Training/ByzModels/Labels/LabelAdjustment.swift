@@ -11,20 +11,25 @@ package struct LabelAdjustment: Hashable, Sendable {
   /// By class: what the loss adds to its logit.
   package let offsets: [Float]
 
-  /// The largest weight. The few examples of a class are often stray labels, unless they are public.
-  private static let maxWeight = 4.0
+  /// The largest weight. The few examples of a class may be wrongly labelled, unless they are public.
+  private static let maxWeight = 8.0
+  /// At most this part of a class's share in the reference is taken for stray labels.
+  private static let maxStrayShare = 0.05
   /// The number of examples that a class without any counts as having.
   private static let minCount = 0.25
   /// The share that a class counts as having if the reference has less.
   private static let minShare = 1e-6
   /// No offset is below this many times the logarithm of the part of the reference that the worker's batches lack. A
-  /// site with few classes would otherwise hardly tell them from the others, and where all are such, nobody would.
+  /// site with few classes would otherwise hardly learn to tell them from the others.
   private static let lackingExponent = 5.0
+  /// The smallest G at which a site adjusts. Small sites with mild skew differ more by their few examples than by their
+  /// classes. And if their features cause the skew, as at four real hospitals, adjusting makes them less alike.
+  private static let minG = 300.0
   /// The number of times that the weights are scaled to a mean of 1 and limited.
   private static let rounds = 30
 
-  /// Nil if there are no public examples, and the worker's own could be a random sample of the reference. So IID data
-  /// are drawn as without adjustment.
+  /// Nil if there are no public examples, and the worker's own differ little from a random sample of the reference. So
+  /// IID data are drawn as without adjustment.
   ///
   /// - Parameter reference: a share for each of the classes in `counts`.
   init?(_ counts: ClassCounts, to reference: [Double]) {
@@ -37,9 +42,10 @@ package struct LabelAdjustment: Hashable, Sendable {
       let root = (share / count).squareRoot()
       return root * root.squareRoot()
     }
+    let limits = Self.maxWeights(for: counts, reference: reference)
     for _ in 0..<Self.rounds {
       let scale = total / zip(examples, weights).reduce(0) { $0 + $1.0 * $1.1 }
-      weights = zip(weights, counts.public).map { $1 > 0 ? scale * $0 : min(scale * $0, Self.maxWeight) }
+      weights = zip(weights, limits).map { min(scale * $0, $1) }
     }
     self.weights = weights
     let drawn = zip(counted, weights).map { $0 * $1 / total }
@@ -48,12 +54,26 @@ package struct LabelAdjustment: Hashable, Sendable {
     offsets = zip(drawn, reference).map { Float(max(minOffset, ElementaryFunctions.log($0 / $1))) }
   }
 
+  /// The largest weight of each class, which falls to 1 if its examples may all be stray labels.
+  ///
+  /// Random labels give each class about as many examples. So the site's smallest class shows how many these can be,
+  /// and twice that allows for chance. Drawing such examples more often would teach the model mostly wrong labels.
+  private static func maxWeights(for counts: ClassCounts, reference: [Double]) -> [Double] {
+    let total = Double(counts.own.reduce(0, +))
+    let smallest = Double(counts.own.min() ?? 0)
+    return reference.indices.map { label in
+      if counts.public[label] > 0 { return .infinity }
+      let stray = min(2 * smallest, maxStrayShare * total * reference[label])
+      return max(1, maxWeight * (1 - stray / max(Double(counts.own[label]), minCount)))
+    }
+  }
+
   /// The G-test: for a random sample of C classes, G has about the mean C - 1 and the variance 2 (C - 1). The limit is
-  /// five standard deviations above that mean.
+  /// five standard deviations above that mean, and at least `minG`.
   private static func differ(_ examples: [Double], from reference: [Double]) -> Bool {
     let total = examples.reduce(0, +)
     let terms = zip(examples, reference).filter { $0.0 > 0 }.map { $0 * ElementaryFunctions.log($0 / (total * $1)) }
     let mean = Double(examples.count - 1)
-    return 2 * terms.reduce(0, +) > mean + 5 * (2 * mean).squareRoot()
+    return 2 * terms.reduce(0, +) > max(minG, mean + 5 * (2 * mean).squareRoot())
   }
 }
