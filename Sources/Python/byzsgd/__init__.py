@@ -83,6 +83,7 @@ def train(
     columns: Any = None,
     classes: Any = None,
     public: Callable[[str], Any] | None = None,
+    predict: Callable[[Any, Any], tuple[torch.Tensor, torch.Tensor]] | None = None,
 ) -> None:
     """Trains a PyTorch model in the run that started this program.
 
@@ -136,6 +137,10 @@ def train(
         public: A function that gets the path of the file that the topology names in `training.public_examples`, and
             returns its examples in the form of `data`. Every worker adds them to its own; see
             Documentation/guides/non-iid-data.md.
+        predict: A function `predict(output, target)` that returns a batch's predicted classes and its true ones, such
+            as `lambda output, target: (output.argmax(1), target)`. The accuracy and the recalls follow from them.
+            Negative targets do not count. For several labels, predict booleans of shape (examples, labels). By default,
+            the predictions are those that `loss` passes to a cross-entropy of PyTorch, and other losses have none.
 
     Raises:
         ProgramError: An argument, the module or the data cannot be used. The node reports the message.
@@ -163,7 +168,20 @@ def train(
 
     names = Names.declared(columns, classes)
     program = Program(
-        model, loss, data, test, metrics or {}, optimizer, scheduler, collate, validate, backdoor, local, names, public
+        model,
+        loss,
+        data,
+        test,
+        metrics or {},
+        optimizer,
+        scheduler,
+        collate,
+        validate,
+        backdoor,
+        local,
+        names,
+        public,
+        predict,
     )
     Training(program).run()
 
@@ -190,8 +208,9 @@ def join(
     Args:
         model: The PyTorch module that you train, or several in a list or a dictionary. The call loads the global model
             into it.
-        test: A function without parameters, which servers call to evaluate the module. It returns the loss,
-            `(loss, accuracy)` with an accuracy from 0 to 1, or a dictionary of numbers.
+        test: A function without parameters, which servers call with the module in evaluation mode. It returns the
+            loss, `(loss, accuracy)` with an accuracy from 0 to 1, or a dictionary of numbers. It cannot use the result
+            of this call, which servers never get.
         epochs: The number of epochs of the whole script. It is needed if the script has several loops, or uses the
             length of a loader before its loop.
         local: The layers that stay at each site: a pattern of names such as `"head.*"`, a class such as

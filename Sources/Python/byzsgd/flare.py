@@ -34,8 +34,8 @@ class Robust(ModelAggregator):
         f: How many of the clients that train in a round can be Byzantine.
         before: Pre-aggregations, such as `["nnm"]`.
         roles: The PyTorch module, the result of `byzsgd.roles`, or a list with the role of each array. The rule
-            combines the trained arrays, statistics and counters are medians, and the others stay as they are. By
-            default, roles follow from names and types, as in `byzsgd.aggregate`.
+            combines the trained arrays, statistics and counters are medians, and the others stay as they are.
+            With f = 0, statistics are means. By default, roles follow from names and types, as in `byzsgd.aggregate`.
 
     Raises:
         ValueError: The rule, f, a pre-aggregation or a role is invalid.

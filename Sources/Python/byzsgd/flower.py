@@ -1,6 +1,6 @@
 """Aggregation that tolerates Byzantine clients, for Flower 1.21 or later.
 
-Use `strategy = Robust(f=2)` in place of `FedAvg()`.
+Use `strategy = Robust(f=2)` in place of `FedAvg()`. `adjust` is for a client that trains in a run of ByzSGD.
 """
 
 from __future__ import annotations
@@ -13,12 +13,14 @@ from flwr.app import Array, ArrayRecord, MetricRecord
 from flwr.serverapp.strategy import FedAvg
 
 from ._client.federated import Rounds, median
+from ._node.labels import client_labels
 
 if TYPE_CHECKING:
     from flwr.app import ConfigRecord, Message, RecordDict
     from flwr.serverapp import Grid
 
     from ._client.rules import PreAggregations, Specification
+    from ._model.adjusted import AdjustedLabels
     from ._roles import Roles
 
 _log = logging.getLogger("flwr")
@@ -36,8 +38,8 @@ class Robust(FedAvg):
         f: How many of the clients that train in a round can be Byzantine.
         before: Pre-aggregations, such as `["nnm"]`.
         roles: The PyTorch module, the result of `byzsgd.roles`, or a list with the role of each array. The rule
-            combines the trained arrays, statistics and counters are medians, and the others stay as they are. By
-            default, roles follow from names and types, as in `byzsgd.aggregate`.
+            combines the trained arrays, statistics and counters are medians, and the others stay as they are.
+            With f = 0, statistics are means. By default, roles follow from names and types, as in `byzsgd.aggregate`.
         **options: Those of FedAvg. By default, a round waits for as many clients as the rule needs if f of them do not
             answer: 3f + 1 with most rules.
 
@@ -96,6 +98,36 @@ class Robust(FedAvg):
         """Combines the clients' metrics."""
         contents = _contents(replies)
         return self.evaluate_metrics_aggr_fn(list(contents.values()), self.weighted_by_key) if contents else None
+
+
+def adjust(labels: Any, classes: int) -> AdjustedLabels:
+    """Lets a PyTorch client train as if its classes had the mean frequencies of all sites, as `JoinedRun.adjust` does.
+
+    That needs a run of ByzSGD, whose servers learn the shares of the site's classes. In Flower alone, it only shuffles.
+
+    Args:
+        labels: The class of each training example, as a list, an array or a tensor.
+        classes: The model's number of classes, which is 2 for a single logit.
+
+    Returns:
+        The `sampler` for the DataLoader. It is also the function that adjusts the logits of a training batch for a
+        cross-entropy. Use both, and evaluate without them.
+
+    Raises:
+        ProgramError: The labels are not classes of the model.
+
+    Examples:
+        ```python
+        import byzsgd.flower
+
+        adjusted = byzsgd.flower.adjust(dataset.targets, classes=10)
+        for inputs, targets in DataLoader(dataset, batch_size=32, sampler=adjusted):
+            loss = F.cross_entropy(adjusted(model(inputs)), targets)
+        ```
+    """
+    from ._model.adjusted import AdjustedLabels
+
+    return AdjustedLabels(client_labels, labels, classes)
 
 
 def _contents(replies: Iterable[Message]) -> dict[int, RecordDict]:

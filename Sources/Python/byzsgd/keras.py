@@ -104,10 +104,12 @@ class _Variables:
         return {"rate": self._rate, "values": [variable.value.detach() for variable in self._variables]}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
+        if len(state["values"]) != len(self._variables):
+            raise ValueError("the optimizer has other variables")
         is_changed = state["rate"] != self._rate
         if is_changed:
             warn(f"the initial learning rate has changed from {state['rate']} to {self._rate}, which is used now")
-        for variable, value in zip(self._variables, state["values"], strict=True):
+        for variable, value in zip(self._variables, state["values"]):
             if not (is_changed and variable.name == "learning_rate"):
                 variable.assign(value)
 

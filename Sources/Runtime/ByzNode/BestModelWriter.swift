@@ -22,6 +22,11 @@ final class BestModelWriter: Sendable {
     queueWrite()
   }
 
+  func measureAgain(with evaluate: (Vector) -> Evaluation) {
+    models.measureAgain(with: evaluate)
+    queueWrite()
+  }
+
   private func queueWrite() {
     guard !isQueued.exchange(true, ordering: .sequentiallyConsistent) else { return }
     thread.perform { [self] _ in

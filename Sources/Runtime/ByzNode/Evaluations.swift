@@ -23,6 +23,7 @@ final class Evaluations {
       name: "evaluations", niceness: 10,
       prepare: { Result { try topology.model(of: node).evaluator(in: WorkloadRun(of: node, in: topology)) } },
       failed: { _ in })
+    thread.perform { [best] evaluator in best.measureAgain { Self.evaluate($0, with: evaluator) } }
   }
 
   var isIdle: Bool { !isBusy && waiting == nil }

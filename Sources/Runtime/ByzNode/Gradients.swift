@@ -12,6 +12,7 @@ final class Gradients {
   /// A candidate for `best` from this generation.
   var validated: ValidatedModel?
   private let mailbox: Mailbox
+  private let confirmShares: @Sendable ([Int]) throws -> Void
   private let steps: Int
   private let reusesGradients: Bool
   private let loop: TrainingLoop
@@ -26,11 +27,12 @@ final class Gradients {
   ///   - output: where a Flower app leaves its results.
   init(
     of worker: NodeID, in topology: Topology, keepingIn state: String?, privateStart: PrivateRun.Start,
-    output: WorkloadRun.Output?, best: BestModelWriter, mailbox: Mailbox,
+    output: WorkloadRun.Output?, best: BestModelWriter, directory: RunDirectory, mailbox: Mailbox,
     failed: @escaping @Sendable (any Error) -> Void
   ) {
     self.best = best
     self.mailbox = mailbox
+    confirmShares = { try directory.confirm(shares: $0, of: worker) }
     steps = topology.training.steps
     reusesGradients = topology.protocolKind.reusesGradients
     loop = topology.model.loop
@@ -57,10 +59,11 @@ final class Gradients {
       pending = (step, generation)
       if isUnderWay { return }
     }
-    thread.perform { [mailbox] source in
+    thread.perform { [mailbox, confirmShares] source in
       do {
         let sample = try source.gradient(
           at: parameters, step: step, draw: draw, poison: poison, work: work)
+        if isFirst { try confirmShares(sample.shareChecksums) }
         if isFirst || sample.skippedExamples > 0 || sample.resets > 0 || !sample.warnings.isEmpty {
           mailbox.post(.details(sample))
         }

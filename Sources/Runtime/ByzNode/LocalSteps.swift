@@ -68,6 +68,7 @@ struct LocalSteps: GradientSource {
     var epsilon: Double?
     var trainingExamples: Int?
     var weight: Double?
+    var shareChecksums: [Int] = []
     var classShares: ClassShares?
     func result(_ gradient: Vector) -> GradientSample {
       var result = GradientSample(
@@ -76,6 +77,7 @@ struct LocalSteps: GradientSource {
       result.epsilon = epsilon
       result.trainingExamples = trainingExamples
       result.weight = weight
+      result.shareChecksums = shareChecksums
       result.classShares = classShares
       return result
     }
@@ -89,6 +91,7 @@ struct LocalSteps: GradientSource {
       epsilon = sample.epsilon ?? epsilon
       trainingExamples = sample.trainingExamples
       weight = sample.weight
+      shareChecksums += sample.shareChecksums
       classShares = sample.classShares
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)

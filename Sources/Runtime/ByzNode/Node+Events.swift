@@ -108,6 +108,9 @@ extension Node {
       watchdog.note(event)
     case .details(let sample):
       record.note(detailsOf: sample)
+      for warning in sample.warnings where warning.hasPrefix(LabelAdjuster.warningPrefix) {
+        logger.warning("\(warning)")
+      }
     case .spent(let step, let epsilon):
       record.note(epsilon: epsilon, step: step)
     case .injection:

@@ -122,6 +122,7 @@ package final class Node {
     metricsPage = try metrics.map(page.open)
     // The models that an earlier summary describes are archived below.
     if resumption == .none { unlink(directory.summary(of: id)) }
+    if resumption == .none { directory.forgetShares(of: id) }
     record = try NodeRecord(
       of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger, usesThread: true)
     privateStart = resumption.privateStart(after: record.earlierProcesses)
@@ -255,7 +256,7 @@ package final class Node {
       let best = BestModelWriter(BestModels(of: id, in: topology, directory: directory), logger: logger)
       gradients = Gradients(
         of: id, in: topology, keepingIn: programState, privateStart: privateStart, output: output, best: best,
-        mailbox: mailbox, failed: failed)
+        directory: directory, mailbox: mailbox, failed: failed)
     case .server:
       if topology.hasData(id) {
         evaluations = Evaluations(in: topology, node: id, directory: directory, logger: logger, mailbox: mailbox)

@@ -219,5 +219,5 @@ package struct ProgramFiles {
 
 extension Topology {
   /// The data directory of each node, also for a built-in model.
-  fileprivate var dataPaths: [String] { quorums.nodeIDs.compactMap { nodes[$0]?.dataPath ?? commonDataPath } }
+  package var dataPaths: [String] { quorums.nodeIDs.compactMap { nodes[$0]?.dataPath ?? commonDataPath } }
 }

@@ -1,20 +1,26 @@
+import ByzModels
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
 
-/// Follows what the programs of private workers tell their own site, and no partner.
+/// Follows what workers tell their own site while they run, and no partner.
 ///
-/// A launcher on another host gets the node's log, so they write these warnings into `NodeFile.programState`.
+/// A launcher on another host gets the node's log, so the programs of private workers write their warnings into
+/// `NodeFile.programState`. Those of a `LabelAdjuster` are among other lines in the log.
 struct SiteWarnings {
   private var files: [(worker: NodeID, lines: TailReader)] = []
+  /// What a warning in `files` begins with; nil if each line is one.
+  private let prefix: String?
 
   /// Ignores the warnings of earlier launches.
   init(of topology: Topology, in directory: RunDirectory) {
-    guard topology.training.privacy != nil else { return }
+    let isPrivate = topology.training.privacy != nil
+    prefix = isPrivate ? nil : LabelAdjuster.warningPrefix
+    guard isPrivate || topology.training.balance == .adjusted else { return }
     for worker in topology.quorums.workerIDs {
-      let path = "\(directory.programState(of: worker))/warnings.txt"
+      let path = isPrivate ? "\(directory.programState(of: worker))/warnings.txt" : directory.log(of: worker)
       files.append((worker, TailReader(path: path, beneath: directory.path, atMost: 1 << 20)))
     }
     _ = newMessages()
@@ -25,8 +31,10 @@ struct SiteWarnings {
     var messages: [String] = []
     for index in files.indices {
       let worker = files[index].worker
-      files[index].lines.read { line in
-        messages.append("warning: \(worker): \(String(decoding: line, as: UTF8.self).sanitized(atMost: 1_000))")
+      files[index].lines.read { [prefix] bytes in
+        let line = String(decoding: bytes, as: UTF8.self)
+        guard let start = prefix.map({ line.firstRange(of: $0)?.lowerBound }) ?? line.startIndex else { return }
+        messages.append("warning: \(worker): \(String(line[start...]).sanitized(atMost: 1_000))")
       }
     }
     return messages

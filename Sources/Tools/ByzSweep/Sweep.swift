@@ -66,7 +66,7 @@ package final class Sweep {
     self.display = display
     let program = (digest: digest(of: try Data(contentsOf: URL(filePath: executable))), date: Self.date(of: executable))
     self.program = program
-    var sources = SweptCode(topologyPath: grid.topologyPath, executable: executable)
+    var sources = SweptCode(topologyPath: grid.topologyPath, executable: executable, sweepPath: directory.path)
     for case .success(let topology) in combinations.map(\.topology) { try sources.add(topology) }
     // An error in the others matters only if they are added later.
     for case .success(let topology) in others.map(\.topology) { try? sources.add(topology) }

@@ -71,7 +71,7 @@ struct SweptRun {
   let topology: Topology
   let kind: RunKind
   /// The first 16 hexadecimal digits of a digest over everything that determines the result: the topology, the kind of
-  /// run, the program, and the Python files that the run may import, but not data files and libraries.
+  /// run, the program, the Python files that the run may import, and its data, but not libraries.
   let id: String
 
   init(_ topology: Topology, as kind: RunKind, by program: String, importing sources: SweptCode) {

@@ -14,15 +14,18 @@ struct SweptCode {
   /// The digests of the package `byzsgd`, which nodes also execute.
   private var library = ""
   private let executable: String
+  private var data: SweptData
 
   /// - Parameter executable: the program `byzsgd`, which has the package beside it.
-  init(topologyPath: String, executable: String) {
+  init(topologyPath: String, executable: String, sweepPath: String) {
+    data = SweptData(excluding: sweepPath, topologyPath: topologyPath)
     self.topologyPath = topologyPath
     self.executable = executable
   }
 
   /// Copies the code of `topology`, to which the user has consented, unless another run has the same.
   mutating func add(_ topology: Topology) throws {
+    data.add(topology)
     let code = topology.code()
     guard !code.isEmpty, copies[code] == nil else { return }
     let modules = try PythonPackage(beside: executable).modules()
@@ -34,8 +37,10 @@ struct SweptCode {
     copies[code] = (Self.digests(of: programs), root)
   }
 
-  /// Changes with any file that nodes of `topology` execute; empty without Python files.
-  func digests(for topology: Topology) -> String { copies[topology.code()].map { $0.digest + library } ?? "" }
+  /// Changes with any file that nodes of `topology` execute, and with their data.
+  func digests(for topology: Topology) -> String {
+    (copies[topology.code()].map { $0.digest + library } ?? "") + data.digests(for: topology)
+  }
 
   /// `topology` as its run gets it.
   ///

@@ -5,7 +5,7 @@ import ByzText
 /// are shown and compared wherever arguments are.
 package struct FlowerSettings: Hashable, Sendable {
   /// The fields of the section `model`, and that of a node.
-  package static let modelKeys = ["run_config", "node_config", "roles"], nodeKey = "node_config"
+  package static let modelKeys = ["run_config", "node_config", "roles", "metric_names"], nodeKey = "node_config"
 
   private struct Setting: Hashable {
     let key: String

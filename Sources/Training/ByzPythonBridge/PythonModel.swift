@@ -110,7 +110,29 @@ package struct PythonModel: Hashable, Sendable {
     let model = isFlowerApp ? self : withNewProcess()
     defer { if !isFlowerApp { model.release() } }
     let answer = try PythonWorker(worker, of: model, in: probe).firstAnswer(at: model.initialParameters(seed: run.seed))
+    if let decisions = answer.decisions { try compare(decisions, withAnotherDryRunOf: worker, in: probe) }
     return (answer.stepsAlone.flatMap { 1...NumberBounds.maxValue ~= $0 ? $0 : nil }, answer.warnings ?? [])
+  }
+
+  /// Repeats an app's dry run with other metrics of its clients.
+  ///
+  /// - Throws: if its server then makes other `decisions`.
+  private func compare(_ decisions: [String: Int], withAnotherDryRunOf worker: Int, in run: WorkloadRun) throws {
+    func differing(withDraw draw: Int) throws -> Set<String> {
+      let model = withNewProcess()
+      defer { model.release() }
+      let start = try model.initialParameters(seed: run.seed)
+      let others = try PythonWorker(worker, of: model, in: run).firstAnswer(at: start, draw: draw).decisions ?? [:]
+      return Set(decisions.keys.filter { decisions[$0] != others[$0] })
+    }
+    let changed = try differing(withDraw: 1)
+    // A time or an id differs with the same metrics, too.
+    let names = try changed.isEmpty ? [] : changed.subtracting(differing(withDraw: 0)).sorted()
+    if names.isEmpty { return }
+    let problem =
+      "what the app's server sends depends on its clients' metrics (\(shortList(names))), but each site's copy of it "
+      + "gets only the metrics of that site: decide by the round's number, or by the results of evaluate_fn"
+    throw PythonError(program: program.path, problem: problem, isFinal: true)
   }
 
   /// The fields of the section `model` that describe what the program trains. Empty if that is unknown.
@@ -119,7 +141,7 @@ package struct PythonModel: Hashable, Sendable {
     return (description.hasOwnOptimizer ? ["optimizer: own"] : []) + (loop == .script ? ["loop: own"] : []) + [
       "loss: \(description.loss.yamlScalar)", "tensors: \(tensors.dropLast(description.statistics).yaml)",
       "statistics: \(tensors.suffix(description.statistics).yaml)",
-    ] + description.names.yaml
+    ] + description.names.yaml + [description.frozen?.yaml].compactMap(\.self)
   }
 
   /// The same model with a new description by its program.
@@ -250,7 +272,7 @@ extension PythonModel: WorkloadKind {
   package static let keys =
     identifyingKeys + flowerKeys + [
       "loss", "optimizer", "loop", "tensors", "statistics", "processes", "arguments", "last_arguments",
-      "columns", "classes", "step_limit_ms",
+      "columns", "classes", "frozen", "step_limit_ms",
     ]
   package static let hasData = true
 
@@ -282,6 +304,9 @@ extension PythonModel: WorkloadKind {
       "roles": FlowerSettings.schema.described(
         "For a Flower app: `trained`, `statistic` or `counter` for [arrays whose names do not show their role]"
           + "(../guides/flower.md#statistics-and-counters), by name or by a pattern such as `\"*.mean\"`."),
+      "metric_names": FlowerSettings.schema.described(
+        "For a Flower app: [its own names](../guides/flower.md#names-of-metrics) for the metrics `loss`, `accuracy`, "
+          + "`train_loss` and `examples`."),
       "processes": .integer(in: ProgramOptions.processCounts).described(
         "For a program that calls `byzsgd.join`: each worker runs it under `torchrun` with this number of ranks."),
       "step_limit_ms": .integer(in: ProgramOptions.stepLimits).described(
@@ -299,6 +324,9 @@ extension PythonModel: WorkloadKind {
       "columns": .items(.items(.anyText)).described(
         "For each table in an example, the [names of its columns](python-models.md#columns-and-classes).\(written)"),
       "classes": .items(.anyText).described("The names of the classes, in the order of their numbers.\(written)"),
+      "frozen": (["type": ["object", "null"]] as JSONValue).described(
+        "A few values of each frozen tensor, and the seed of the model that had them. A program with other values does "
+          + "not train. `byzsgd describe` writes it here."),
       "statistics": shapes.described(
         "Tensors that are measured and not trained, such as running means: shapes by name.\(written)"),
     ]
@@ -325,7 +353,8 @@ extension PythonModel: WorkloadKind {
     options.settings = FlowerSettings.modelKeys.compactMap { FlowerSettings($0, in: model[$0]) }
     var description: PythonDescription?
     if model["tensors"].value == nil {
-      for key in ["loss", "optimizer", "loop", "statistics", "columns", "classes"] where model[key].value != nil {
+      for key in ["loss", "optimizer", "loop", "statistics", "columns", "classes", "frozen"]
+      where model[key].value != nil {
         model[key].report(
           "has no effect without tensors; leave it out, or run \(executableName) describe, which writes all of them")
       }
@@ -337,6 +366,7 @@ extension PythonModel: WorkloadKind {
         hasOwnOptimizer: model["optimizer"].choice(of: [("own", true)]) ?? false,
         loop: model["loop"].choice(of: [("own", TrainingLoop.script)]) ?? .node)
       description?.names = DataNames(columns: model["columns"], classes: model["classes"])
+      description?.frozen = FrozenSamples(model["frozen"])
       if let problem = description?.problem { model["tensors"].report(problem) }
     }
     return PythonModel(

@@ -40,13 +40,15 @@ final class PythonProcess {
 
   private struct Introduction: Decodable {
     let trained: PythonDescription
+    let frozen: [Double]
     let descends, protects, tests, validates: Bool
 
-    private enum Key: CodingKey { case descends, protects, tests, validates }
+    private enum Key: CodingKey { case frozen, descends, protects, tests, validates }
 
     init(from decoder: any Decoder) throws {
       trained = try PythonDescription(from: decoder)
       let fields = try decoder.container(keyedBy: Key.self)
+      frozen = try fields.decodeIfPresent([Double].self, forKey: .frozen) ?? []
       descends = try fields.decodeIfPresent(Bool.self, forKey: .descends) ?? false
       protects = try fields.decodeIfPresent(Bool.self, forKey: .protects) ?? false
       tests = try fields.decodeIfPresent(Bool.self, forKey: .tests) ?? true
@@ -67,7 +69,9 @@ final class PythonProcess {
     process.protects = answer.protects
     process.tests = answer.tests
     process.validates = answer.validates
-    return (process, answer.trained)
+    var description = answer.trained
+    description.frozen = FrozenSamples(seed: seed, areFromFile: options.initialModel != nil, values: answer.frozen)
+    return (process, description)
   }
 
   static func startForFunctions() throws -> PythonProcess {
@@ -91,9 +95,9 @@ final class PythonProcess {
     var variables = Self.withoutOwnLibraries(sandbox?.environment)
     variables["BYZSGD_PROCESSES"] = options.processes?.description
     variables["BYZSGD_WORKSPACE"] = try options.workspace.map { String(decoding: try JSON.text(of: $0), as: UTF8.self) }
+    // A program may number its words or classes in the order of a set, which must be the same in all processes.
+    variables["PYTHONHASHSEED"] = "0"
     if let workspace = options.workspace, workspace.app != nil {
-      // Each site repeats the app's server, which may number its classes in the order of a set.
-      variables["PYTHONHASHSEED"] = "0"
       variables["OMP_NUM_THREADS"] = variables["OMP_NUM_THREADS"] ?? "\(workspace.threads)"
     }
     let python = try sandbox?.python(in: options.workspace, data: Confinement.current?.data ?? [])

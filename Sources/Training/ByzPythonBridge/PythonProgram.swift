@@ -206,6 +206,8 @@ struct PythonDescription: Hashable, Sendable {
   var loop = TrainingLoop.node
   /// The program compares these itself, since a topology also has names that only the data show.
   var names = DataNames()
+  /// Nil if the model has no frozen tensors, or if an earlier release has described it.
+  var frozen: FrozenSamples?
 
   var dimension: Int { tensors.dimension }
   var statisticTensors: ArraySlice<ParameterShape> { tensors.suffix(statistics) }
@@ -228,6 +230,9 @@ struct PythonDescription: Hashable, Sendable {
     }
     if loop != other.loop {
       return "it must call \(loop.function), as in the topology"
+    }
+    if let theirs = other.frozen, let name = frozen?.difference(from: theirs, among: statisticTensors) {
+      return "its frozen tensor \(name) has other values than model.frozen in the topology"
     }
     return loss == other.loss ? nil : "its loss is \(other.loss) and must be \(loss), as in the topology"
   }

@@ -14,6 +14,8 @@ final class PythonWorker {
     let loss: Double?
     /// The worker's number of examples by class, or in total. Missing if the program has not divided a common data set.
     let examples: [Int]?
+    /// Checksums of the rows that `worker.share` has returned.
+    let shares: [Int]?
     let trainingExamples: Int?
     let weight: Double?
     /// By class of the model, if the request has asked for them, and the program can adjust its labels.
@@ -22,6 +24,8 @@ final class PythonWorker {
     /// How often this process has reset the optimizer.
     let resets: Int?
     let stepsAlone: Int?
+    /// After a dry run: checksums by name of what an app's server may have decided by its clients' metrics.
+    let decisions: [String: Int]?
     /// Whether the program's own loop has ended early. It has then written no vector.
     let hasLeft: Bool?
     let validation: PythonEvaluator.Answer?
@@ -31,7 +35,7 @@ final class PythonWorker {
     let isEpsilonUnknown: Bool?
 
     enum CodingKeys: String, CodingKey {
-      case loss, examples, validation, resets, warnings, epsilon, weight
+      case loss, examples, shares, decisions, validation, resets, warnings, epsilon, weight
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
       case isEpsilonUnknown = "is_epsilon_unknown", trainingExamples = "training_examples"
       case classCounts = "class_counts", publicCounts = "public_counts"
@@ -105,8 +109,8 @@ final class PythonWorker {
   }
 
   /// What the program says of itself and its data with its first gradient.
-  func firstAnswer(at start: Vector) throws -> Answer {
-    var request = makeRequest(step: 0)
+  func firstAnswer(at start: Vector, draw: Int = 0) throws -> Answer {
+    var request = makeRequest(step: 0, draw: draw)
     request.measuresLength = true
     return try perform(request, at: start).answer
   }
@@ -126,6 +130,7 @@ final class PythonWorker {
     sample.trainingExamples = answer.trainingExamples.flatMap { 1...NumberBounds.maxValue ~= $0 ? $0 : nil }
     sample.warnings = answer.warnings ?? []
     sample.weight = answer.weight
+    sample.shareChecksums = answer.shares ?? []
     labels?.count(answer.classCounts.flatMap { ClassCounts(own: $0, public: answer.publicCounts) })
     labels?.complete(&sample)
     if run.isWeighted, sample.weight == nil, sample.trainingExamples == nil, previousStart == nil {

@@ -46,6 +46,14 @@ import Testing
     #expect((summary.loss ?? 9) < 0.6, "\(result.output)")
   }
 
+  /// Each of four workers has two of the ten digits, so no digit has more than f holders.
+  @Test func aSiteHearsOfItsScarceClassesBeforeTheSummary() throws {
+    let nodes = ["faults={}", "servers={count: 1}", "workers={count: 4}", "data.partition=classes:count=2"]
+    let options = (nodes + ["training.steps=30"]).flatMap { ["--set", $0] } + ["--run-directory", files.path]
+    let result = try Running(["launch", "\(Repository.root)/topologies/mnist.yaml"] + options).wait()
+    #expect(result.errors.contains("warning: worker-0: classes of the sites: too few have the class"), "\(result)")
+  }
+
   @Test func aCorruptTestSetCausesAWarning() throws {
     let data = "\(directory.path)/mnist"
     try FileManager.default.copyItem(atPath: "\(Repository.root)/Datasets/mnist", toPath: data)

@@ -197,9 +197,12 @@ def test_the_advised_momentum_gives_the_model_of_fedavgm(project):
     needs_strategy("FedAvgM")
     project.write(strategy="FedAvgM", library="torch")
     (momentum,) = re.findall(r"momentum: ({.*?})", project.run("simulate", status=64))
-    assert "optimizer to statistics" in project.run("simulate", "--set", f"training.momentum={momentum}")
+    options = "--set", f"training.momentum={momentum}"
+    (roles,) = re.findall(r"optimizer to statistics.* roles: ({.*?})", project.run("simulate", *options, status=64))
+    project.run("simulate", *options, "--set", f"model.roles={roles}")
     expected = project.model_of_flower(strategy="FedAvgM", library="torch")
-    np.testing.assert_allclose(project.model()["0.weight"], expected["0.weight"], rtol=0, atol=1e-5)
+    for name in "0.weight", "1.running_mean":
+        np.testing.assert_allclose(project.model()[name], expected[name], rtol=0, atol=1e-5)
 
 
 @pytest.mark.parametrize("strategy, command", [("FedAdam", "launch"), ("FedYogi", "launch"), ("Scaled", "simulate")])

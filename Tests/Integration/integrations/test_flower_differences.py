@@ -11,6 +11,7 @@ from flower_project import Project
 from flwr.app import ConfigRecord, RecordDict
 
 from byzsgd._flower.checksums import Checksums
+from byzsgd._flower.metrics import take
 from byzsgd._node.metrics import measurement
 
 APP = """
@@ -97,7 +98,7 @@ def test_a_strategy_sees_only_its_own_site_and_cannot_discard_the_global_model(r
     assert results == [[3, [[site, site]]] for site in range(3)]
     # Before the run, and in its summary, which goes to another stream here.
     assert printed.count("Picky.aggregate_train will see only one reply") == 2
-    assert "has discarded a round" in printed
+    assert "discards a round" in printed
 
 
 def test_a_strategy_that_only_saves_the_average_gets_no_warning(run):
@@ -133,9 +134,11 @@ def test_a_configuration_that_follows_from_the_sites_own_metrics_is_named(run, t
 def checksums_of(*rounds):
     """Each round is a dictionary with the configuration for each node."""
     checksums = Checksums()
-    for configs in rounds:
+    for number, configs in enumerate(rounds):
         contents = {node: RecordDict({"config": ConfigRecord(config)}) for node, config in configs.items()}
-        checksums.add([Mock(content=content, metadata=Mock(dst_node_id=node)) for node, content in contents.items()])
+        checksums.add(
+            [Mock(content=content, metadata=Mock(dst_node_id=node)) for node, content in contents.items()], number
+        )
     return checksums.added_to(None)["metrics"]
 
 
@@ -252,15 +255,58 @@ def train(message, context):
 """
 
 
-def test_the_advice_for_the_rule_average_gives_means_of_statistics(run):
+def test_the_rule_average_gives_means_of_statistics(run):
     body = "return start(arrays=normalisation(0, 1), rounds=1).arrays['a.running_var'].numpy().item()"
-    average = "--set", "training.aggregation=average"
-    printed, medians = run(body, *average, constants=STATISTICS_OF_SITES)
-    assert medians == [3] * 3
-    roles = re.findall(r"medians of the statistics a.running_var\. .* set model.roles to ({.*?})", printed)[0]
-    printed, means = run(body, *average, "--set", f"model.roles={roles}", constants=STATISTICS_OF_SITES)
-    assert means == [6] * 3
-    assert "medians" not in printed
+    assert run(body, "--set", "training.aggregation=average", constants=STATISTICS_OF_SITES)[1] == [6] * 3
+
+
+FALLING_LOSS = """
+client = ClientApp()
+
+@client.train()
+def train(message, context):
+    arrays = ArrayRecord([np.full(1, value(message.content["arrays"]) + message.content["config"]["rate"])])
+    metrics = MetricRecord({"num-examples": 1, "loss": 1 / (1 + value(arrays))})
+    return Message(RecordDict({"arrays": arrays, "metrics": metrics}), reply_to=message)
+"""
+
+
+@pytest.mark.parametrize(
+    "rate, rounds, refusal",
+    [
+        ("0.5 ** sum(later > earlier for earlier, later in zip(self.losses, self.losses[1:]))", "True", "(rate)"),
+        ("1.0", "self.losses[-1:] <= self.losses[:1]", "the number of rounds)"),
+        ("0.5 ** number", "True", None),
+    ],
+    ids=["plateau", "early stop", "schedule"],
+)
+def test_the_clients_metrics_must_not_steer_the_training(run, rate, rounds, refusal):
+    body = f"""
+        import os, uuid
+        class Steering(FedAvg):
+            losses = []
+            def configure_train(self, number, arrays, config, grid):
+                config.update(rate={rate}, started=os.getpid(), id=str(uuid.uuid4()))
+                return super().configure_train(number, arrays, config, grid) if {rounds} else []
+            def aggregate_train(self, number, replies):
+                arrays, metrics = super().aggregate_train(number, replies)
+                self.losses += [metrics["loss"]] if metrics else []
+                return arrays, metrics
+        return value(start(Steering).arrays)
+    """
+    printed, results = run(body, status=64 if refusal else 0, constants=FALLING_LOSS)
+    assert refusal in printed if refusal else results == [0.875] * 3
+
+
+def test_the_order_of_a_reply_does_not_decide_which_metric_is_the_loss():
+    assert take({"val_loss": 1.0, "loss": 2.0}, "loss") == 2
+    assert take({"loss": 2.0, "train_loss": 3.0}, "train_loss") == 3
+
+
+def test_a_metric_gets_its_meaning_from_the_topology(run):
+    body = "start(evaluate_fn=lambda *_: MetricRecord({'top1': 0.75, 'best_loss': 3.0}))"
+    assert "accuracy" not in run(body)[0]
+    assert "accuracy" in run(body, "--set", "model.metric_names={accuracy: top1}")[0]
 
 
 def test_an_own_loop_needs_its_number_of_rounds(run):
@@ -296,8 +342,9 @@ def test_the_number_of_nodes_is_true(run):
 @pytest.mark.parametrize(
     "body, status, sentence",
     [
-        ("start(lambda **options: FedAvg(fraction_train=0.1, **options))", 0, "but here all workers train"),
-        ("start(arrays=ArrayRecord([np.full(1, 1e9)]))", 1, "a run has 32-bit floats"),
+        ("start(lambda **options: FedAvg(fraction_train=0.1, **options))", 0, "worker-2 sent identical updates"),
+        ("grid.send_and_receive([personal(grid.get_node_ids()[0])])", 64, "the app chooses which clients train"),
+        ("start(arrays=ArrayRecord([np.full(1, 1e9)]))", 64, "a run has 32-bit floats"),
         ("start(arrays=ArrayRecord({'0': Array('float64', (1,), 'numpy.ndarray', bytes(8))}))", 64, "Array(ndarray)"),
         ("start()", 0, "worker-2 sent identical updates"),
         ("start(evaluate_fn=lambda *_: MetricRecord({'loss': ord(Path.cwd().parent.name[-1])}))", 0, "from 48 to 50"),

@@ -227,16 +227,17 @@ def test_a_killed_client_is_started_again(project, weight_of_flower):
 
 
 def test_a_warning_reaches_a_terminal_once(project):
-    project.edit("parts/task.py", "evaluate_fn=evaluate", "fraction_evaluate=0.5")
+    reading = "type('Reading', (FedAvg,), {'aggregate_evaluate': lambda *_: (0, {})})"
+    project.edit("parts/task.py", "return FedAvg(", f"return {reading}(")
     project.write()
-    assert project.byzsgd("simulate", "run.yaml", errors=subprocess.STDOUT).count("leaves some clients out") == 1
+    assert project.byzsgd("simulate", "run.yaml", errors=subprocess.STDOUT).count("only one reply") == 1
 
 
 def test_another_number_of_simulated_clients_is_named(project):
     project.write(TRUSTED.replace("count: 3", "count: 4"), model=SIMULATION)
     assert "simulates 3 clients, but the run has 4 workers" in project.run("simulate", "--code", "app", status=64)
     project.edit("parts/simulation.py", "num_clients=3", "num_clients=9")
-    assert "the data of the other clients are not used" in project.run("simulate", "--code", "app")
+    assert "simulates 9 clients" in project.run("simulate", "--code", "app", status=64)
 
 
 def test_a_simulation_script_needs_the_partition_of_a_worker_with_a_configuration(project):

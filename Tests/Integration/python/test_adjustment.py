@@ -5,7 +5,7 @@ import pytest
 import torch
 from node import Failed, Node
 from torch import nn
-from torch.utils.data import DataLoader, Dataset, Subset, TensorDataset, WeightedRandomSampler
+from torch.utils.data import DataLoader, Dataset, Subset, TensorDataset, WeightedRandomSampler, default_collate
 
 import byzsgd
 
@@ -97,17 +97,46 @@ def test_a_large_data_set_is_counted_by_a_growing_sample():
     assert found[-1][1] / 1500 == pytest.approx(0.25, abs=0.04)
 
 
-def script(labels=LABELS, classes=2):
+def test_a_sample_claims_to_lack_a_class_only_once_it_is_complete():
+    with node_with([(INPUTS[0], 0)] * 400, batch=300) as node:
+        assert [counts(node, step) for step in range(2)] == [[300, 1], [400, 0]]
+
+
+def test_counting_does_not_stack_examples_of_unequal_length():
+    data = DataLoader([(torch.ones(1 + row, 5), row % 2) for row in range(5)], batch_size=1)
+    model = lambda: nn.Sequential(nn.AdaptiveAvgPool2d((1, 5)), nn.Flatten(), nn.Linear(5, 2))  # noqa: E731
+    with Node(lambda: byzsgd.train(model, CROSS_ENTROPY, lambda worker: data), batch=1) as node:
+        node.gradient_facts.update(counts_classes=True)
+        assert counts(node) == [3, 2]
+
+
+def test_counting_ends_no_run_whose_batches_need_several_examples():
+    def paired(examples):
+        return default_collate([examples[1], examples[0], *examples[2:]])
+
+    with node_with(DataLoader(DATASET, 5, collate_fn=paired)) as node:
+        assert [counts(node, step) for step in range(2)] == [None, None]
+
+
+def test_more_classes_than_servers_take_are_not_counted():
+    with node_with(DATASET, logits=20_001) as node:
+        assert counts(node) is None
+
+
+def script(labels=LABELS, classes=2, samples=True, adjusts=True):
     def program():
         model = nn.Linear(5, 2, bias=False)
         optimizer = torch.optim.SGD(model.parameters(), 1)
         run = byzsgd.join(model)
         adjusted = run.adjust(labels.repeat(20), classes)
-        loader = run.loader(DataLoader(Subset(DATASET, list(range(5)) * 20), 100, sampler=adjusted))
+        loader = run.loader(
+            DataLoader(Subset(DATASET, list(range(5)) * 20), 100, sampler=adjusted if samples else None)
+        )
         for _ in run.epochs(1):
             for inputs, targets in loader:
                 optimizer.zero_grad()
-                nn.functional.cross_entropy(adjusted(model(inputs)), targets).backward()
+                logits = model(inputs)
+                nn.functional.cross_entropy(adjusted(logits) if adjusts else logits, targets).backward()
                 optimizer.step()
                 run.step()
 
@@ -122,7 +151,7 @@ def test_a_script_gets_the_same_adjustment():
 
 
 def test_outside_of_a_run_the_sampler_only_shuffles():
-    adjusted = byzsgd.join(nn.Linear(5, 2)).adjust([0, 1] * 20, classes=2)
+    adjusted = byzsgd.join(nn.Linear(5, 2)).adjust([0, 1] * 20, classes=np.int64(2))
     assert sorted(adjusted) == list(range(40)) != list(adjusted)
     assert torch.equal(adjusted(INPUTS[:, :2]), INPUTS[:, :2])
 
@@ -131,10 +160,16 @@ def test_outside_of_a_run_the_sampler_only_shuffles():
     ("options", "message"),
     [
         ({"labels": LABELS / 2}, "one class for each example"),
-        ({"labels": 2 * LABELS}, "the labels go up to 2"),
+        ({"labels": 2 * LABELS}, "from 0 to 1, but one label is 2"),
+        ({"labels": LABELS - 1}, "one label is -1"),
+        ({"labels": np.array(list("aabaa"))}, "the labels are not numbers"),
+        ({"labels": LABELS[:4]}, "80 labels, but the data set has 100 examples"),
+        ({"classes": ["a", "b"]}, "the model's number of classes"),
+        ({"samples": False}, "draw the examples with"),
+        ({"adjusts": False}, "pass the logits"),
         ({"classes": 3}, "classes=3, but the logits are"),
     ],
 )
-def test_a_script_with_other_classes_is_rejected(options, message):
+def test_a_script_that_misuses_the_adjustment_is_rejected(options, message):
     with pytest.raises(Failed, match=message), Node(script(**options)) as node:
         node.gradient(np.zeros(10))

@@ -52,7 +52,7 @@ def loader(collate):
 
 def test_a_loader_of_graphs():
     options = {"model": lambda: GraphModel(4, 1), "data": loader(Graphs)}
-    with training(**options) as node, pytest.raises(Failed, match=r"lambda output, batch: loss\(output, batch.y\)"):
+    with training(**options) as node, pytest.raises(Failed, match="and the target, Graphs, and expects"):
         node.train(1)
     with training(loss=lambda output, batch: mse_loss(output, batch.y), **options) as node:
         assert node.evaluate(node.train(60))["loss"] < 0.01

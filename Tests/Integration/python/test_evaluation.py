@@ -102,8 +102,8 @@ class Whole(unittest.TestCase):
                         self.assertEqual(printed, "")
                         self.assertAlmostEqual(values["loss"], value, 5)
                         self.assertAlmostEqual(values["auc"], area, 5)
-                        self.assertAlmostEqual(values["accuracy"], right, 6)
-                        self.assertAlmostEqual(values["accuracy"], values["right"], 6)
+                        self.assertAlmostEqual(values["right"], right, 6)
+                        self.assertAlmostEqual(values["accuracy"], None if loss is dice else right, 6)
 
     def test_a_metric_that_fails(self):
         """It is omitted, and the others are returned."""
@@ -157,12 +157,11 @@ class Whole(unittest.TestCase):
         self.assertAlmostEqual(values["accuracy"], 1 - 5 / (padded >= 0).sum(), 9)
         self.assertAlmostEqual(values["loss"], alone(model, by_letter, (words, padded)), 5)
 
-        # If neither the loss nor the shapes are clear, there is no accuracy.
+        # Integer targets could also be counts, so only the program can say what another loss predicts.
         def unclear(output, target):
             return -output.log_softmax(-1).gather(-1, target[..., None]).mean()
 
-        self.assertIsNone(measured(model, unclear, (words, following))[0]["accuracy"])
-        self.assertEqual(measured(model, unclear, (words[:, :9], following[:, :9]))[0]["accuracy"], 1)
+        self.assertIsNone(measured(model, unclear, (words[:, :9], following[:, :9]))[0]["accuracy"])
 
     def test_more_than_fits(self):
         """Metrics that need all outputs are omitted with a reason, and the others remain exact."""

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 import torch
-from node import Node
+from node import Failed, Node
 from test_join import COMMON, complete, counting, interrupted, said, say
 from torch import nn
 from torch.utils.data import DataLoader, DistributedSampler, RandomSampler, WeightedRandomSampler
@@ -111,6 +111,13 @@ def test_other_ways_to_skip_epochs_get_a_warning(tmp_path, numbers, has_state):
         assert "skips epochs itself" in node.answer()["warnings"][0]
 
 
+def test_a_loop_over_the_runs_steps_has_no_length_of_its_own():
+    with Node(counting(lambda run, step, _: [step() for _ in run.epochs(run.steps)])) as node:
+        node.gradient_facts["measures_length"] = True
+        node.begin_gradient(COMMON)
+        assert "steps_alone" not in node.answer()
+
+
 def reloading(make):
     """A script of three epochs, each of which passes `make(epoch)` to `run.loader`."""
 
@@ -169,21 +176,31 @@ class Unsized:
 
 
 @pytest.mark.parametrize(
-    "make, warns",
+    "make, expected",
     [
-        (lambda _: DataLoader(range(5)), True),
-        (lambda _: DataLoader(range(5), shuffle=True, generator=torch.Generator()), True),
-        (lambda _: Unsized(5), True),
-        (lambda _: DataLoader(range(4)), False),
-        (lambda _: DataLoader(range(5), shuffle=True), False),
-        (lambda _: Unsized(3), False),
+        (lambda _: DataLoader(range(10)), [*range(10), 0, 1]),
+        (lambda _: DataLoader(range(3)), [0, 1, 2, 0] * 3),
+        (lambda _: Unsized(3), [0, 1, 2, 0] * 3),
+        (lambda _: Unsized(4), [0, 1, 2, 3] * 3),
+        (lambda epoch: map((10 * epoch).__add__, range(9)), [0, 1, 2, 3, 10, 11, 12, 13, 20, 21, 22, 23]),
     ],
-    ids=["long", "seeded", "long stream", "short", "shuffled", "short stream"],
+    ids=["long", "short", "short stream", "fitting stream", "new stream"],
 )
-def test_a_loader_that_begins_anew_warns_of_unread_batches(make, warns):
+def test_a_loader_that_is_made_in_each_epoch_reaches_all_batches(make, expected):
     with Node(reloading(make), steps=12) as node:
         complete(node)
-        assert node.printed().count("may never be used") == warns
+        assert [row for (row,) in said(node, "rows")] == expected
+
+
+def test_a_worker_that_skips_steps_may_leave_a_rest_of_its_stream():
+    with Node(reloading(lambda _: Unsized(4)), steps=12) as node:
+        complete(node, steps=[0, 3, 4, 7, 8, 11])
+        assert len(said(node, "rows")) == 6
+
+
+def test_a_stream_that_never_reaches_its_end_is_refused():
+    with Node(reloading(lambda _: Unsized(5)), steps=12) as node, pytest.raises(Failed, match="call run.loader once"):
+        complete(node)
 
 
 def test_a_sampler_that_is_made_in_each_epoch_gets_another_order():

@@ -326,6 +326,11 @@ class Aggregation(unittest.TestCase):
             self.assertGreater(results.attempted, 0)
             self.assertEqual(results.failed, 0)
 
+    def test_the_default_tolerates_the_most_that_the_rule_permits(self):
+        x = np.random.default_rng(0).normal(size=(10, 3))
+        for rule, f in ("mda", 3), ("trimmed-mean", 3), ("bulyan", 1):
+            np.testing.assert_array_equal(byzsgd.aggregate(x, rule), byzsgd.aggregate(x, rule, f))
+
     def test_a_plain_average_causes_a_warning(self):
         x = np.eye(3)
         with self.assertWarnsRegex(UserWarning, "mda is a plain average, since f is 0"):

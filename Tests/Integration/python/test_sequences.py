@@ -5,17 +5,9 @@ import pytest
 import torch
 
 import byzsgd
-from byzsgd._data import shares
 
 TOKENS = np.arange(20) % 7
 SEQUENCES = [TOKENS, torch.tensor(TOKENS), TOKENS.tolist(), TOKENS.reshape(10, 2), "to be or not to be"]
-
-
-@pytest.fixture
-def warnings(monkeypatch):
-    found = []
-    monkeypatch.setattr(shares, "warn", found.append)
-    return found
 
 
 def share(data, index=1, count=3, partition=("equal", 0), **options):
@@ -24,28 +16,33 @@ def share(data, index=1, count=3, partition=("equal", 0), **options):
 
 @pytest.mark.parametrize("partition", [("equal", 0), ("sizes", 1)])
 @pytest.mark.parametrize("data", SEQUENCES)
-def test_contiguous_shares_follow_each_other(data, partition, warnings):
+def test_contiguous_shares_follow_each_other(data, partition):
     parts = [share(data, index, partition=partition, contiguous=True) for index in range(3)]
     assert np.array_equal([row for part in parts for row in part], list(data))
     assert all(type(part) is type(data) and len(part) > 1 for part in parts)
-    assert not warnings
 
 
+@pytest.mark.parametrize("count", [1, 3])
 @pytest.mark.parametrize("data", SEQUENCES)
-def test_a_random_share_of_a_possible_sequence_gets_a_warning(data, warnings):
-    declared = share(data, contiguous=False)
-    share(data, index=0, count=1)
-    share(data, partition=("own", 0))
-    assert not warnings
-    assert np.array_equal(list(share(data)), list(declared))
-    assert "contiguous=True" in warnings[0]
+def test_a_possible_sequence_must_be_declared(data, count):
+    with pytest.raises(byzsgd.ProgramError, match="contiguous=True for a text"):
+        share(data, index=0, count=count)
+    assert len(share(data, index=0, count=count, contiguous=False)) == -(-len(data) // count)
+    assert len(share(data, partition=("own", 0))) == len(data)
 
 
-def test_examples_get_no_warning(warnings):
+def test_examples_need_no_declaration():
     for data in (TOKENS, TOKENS), {"tokens": TOKENS}, np.zeros((9, 2, 2)), ["a.png", "b.png", "c.png"]:
-        share(data)
-    share(TOKENS, labels=TOKENS)
-    assert not warnings
+        assert len(share(data))
+    assert len(share(TOKENS, labels=TOKENS)) == 7
+
+
+def test_a_fixed_number_of_shares_keeps_the_rows_when_members_join():
+    rows = np.arange(20)
+    assert np.array_equal(*(share(rows, count=count, contiguous=False, among=4) for count in (3, 4)))
+    assert list(share(iter(rows), among=5)) == [1, 6, 11, 16]
+    with pytest.raises(byzsgd.ProgramError, match="ids need 3 shares"):
+        share(rows, among=2)
 
 
 def test_what_cannot_be_contiguous():

@@ -86,9 +86,10 @@ def test_the_other_workers_keep_their_optimizers_after_an_error():
     assert second_change(has_error=True) == second_change(has_error=False)
 
 
-def test_shared_local_layers_get_a_warning():
+def test_shared_local_layers_are_refused():
     module = linear()
     with training(lambda: module, local="bias", optimizer=sgd) as node:
         node.gradient(node.start())
         node.begin_gradient(node.start(), worker=1)
-        assert "the same local layers" in node.answer()["warnings"][0]
+        with pytest.raises(Failed, match="the same local layers"):
+            node.answer()

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 import torch
-from node import Node
+from node import Failed, Node
 from torch import nn
 from torch.nn import functional
 
@@ -26,11 +26,11 @@ def validated(program, parameters=IDENTITY):
         return node.answer()["validation"]
 
 
-def trained(loss, targets, outputs=3):
+def trained(loss, targets, outputs=3, **options):
     def data(_):
         return INPUTS, targets
 
-    return lambda: byzsgd.train(lambda: nn.Linear(3, outputs, bias=False), loss, data, validate=data)
+    return lambda: byzsgd.train(lambda: nn.Linear(3, outputs, bias=False), loss, data, validate=data, **options)
 
 
 def script(measure):
@@ -75,6 +75,19 @@ def test_each_kind_of_program_reports_counts_recalls_and_the_error_of_the_loss(k
 def test_a_regression_has_no_accuracy():
     result = validated(trained(functional.mse_loss, np.float32(TARGETS)[:, None], outputs=1), [1, 0, 0])
     assert result["accuracy"] is None
+
+
+def own_loss(output, target):
+    return (output.sum(1) - target.float().sum(-1)).square().mean()
+
+
+def test_a_program_says_what_another_loss_predicts():
+    assert validated(trained(own_loss, np.array(TARGETS)))["accuracy"] is None
+    result = validated(trained(own_loss, np.array(TARGETS), predict=lambda output, target: (output.argmax(1), target)))
+    assert result["accuracy"] == 0.5
+    assert result["metrics"] == {"recall_of_class_0": 0.75, "recall_of_class_1": 0.5, "recall_of_class_2": 0}
+    with pytest.raises(Failed, match=r"predict= returns \(float32\[8, 3\], int64\[8\]\)"):
+        validated(trained(own_loss, np.array(TARGETS), predict=lambda *both: both))
 
 
 def test_a_single_logit_has_two_classes():
@@ -164,6 +177,7 @@ WITH_LABELS = {
     "train, masked": trained(masked, LABELS),
     "train, selected": trained(selected, LABELS),
     "train, weighted": trained(weighted, LABELS),
+    "train, declared": trained(own_loss, LABELS, predict=lambda output, target: (output > 0, target)),
     "join, masked": script(lambda output, _: masked(output, LABELS)),
     "join, selected": script(lambda output, _: selected(output, LABELS)),
     "join, weighted": script(lambda output, _: weighted(output, LABELS)),

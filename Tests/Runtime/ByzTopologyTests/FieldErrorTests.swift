@@ -54,9 +54,9 @@ struct Mistake: CustomTestStringConvertible {
       3, "model: mlp",
       """
       model: must be a mapping with the keys architecture, analytic, dimension, noise, examples, python, flower, \
-      server, client, run_config, node_config, roles, \
+      server, client, run_config, node_config, roles, metric_names, \
       loss, optimizer, loop, tensors, statistics, processes, arguments, \
-      last_arguments, columns, classes, step_limit_ms, swift, version, not 'mlp'
+      last_arguments, columns, classes, frozen, step_limit_ms, swift, version, not 'mlp'
       """
     ),
     Mistake(

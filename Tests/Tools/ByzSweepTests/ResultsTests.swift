@@ -18,7 +18,9 @@ import Testing
 
   private func rows(of grid: Grid) throws -> [SweepRow] {
     try grid.combinations().map {
-      SweepRow($0, as: .simulated, by: "a1", importing: SweptCode(topologyPath: Self.topology, executable: "/byzsgd"))
+      SweepRow(
+        $0, as: .simulated, by: "a1",
+        importing: SweptCode(topologyPath: Self.topology, executable: "/byzsgd", sweepPath: "/sweep"))
     }
   }
 
@@ -105,7 +107,8 @@ import Testing
     func id(_ set: [String] = [], as kind: RunKind = .simulated, by program: String = "a1") throws -> String {
       let topology = try TopologyFile(path: Self.topology).read(overriding: set)
       return SweptRun(
-        topology, as: kind, by: program, importing: SweptCode(topologyPath: Self.topology, executable: "/byzsgd")
+        topology, as: kind, by: program,
+        importing: SweptCode(topologyPath: Self.topology, executable: "/byzsgd", sweepPath: "/sweep")
       ).id
     }
     let base = try id()
@@ -124,7 +127,7 @@ import Testing
     func id() throws -> String {
       let set = ["training.aggregation=python:\(root.path)/own/rules.py:middle"]
       let topology = try TopologyFile(path: Self.topology).read(overriding: set)
-      var code = SweptCode(topologyPath: Self.topology, executable: root["byzsgd"])
+      var code = SweptCode(topologyPath: Self.topology, executable: root["byzsgd"], sweepPath: "/sweep")
       try code.add(topology)
       return SweptRun(topology, as: .simulated, by: "a1", importing: code).id
     }

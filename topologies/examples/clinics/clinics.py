@@ -47,7 +47,9 @@ for task in byzsgd.tasks(initial, loss="cross_entropy", reduces_work=True, poiso
         continue
     images, labels = read(worker.path, "train")
     if worker.index not in shares:
-        shares[worker.index] = np.split(worker.share(np.arange(len(labels)), labels), [HELD_OUT])
+        # With eight shares from the start, each worker keeps its rows when the eighth one joins.
+        own = worker.share(np.arange(len(labels)), labels, among=max(8, worker.count))
+        shares[worker.index] = np.split(own, [HELD_OUT])
     held_out, rows = shares[worker.index]
     if task.validates:
         task.validated(**measure(model, images[held_out], labels[held_out]))

@@ -117,7 +117,9 @@ class Rounds:
             self._warn(f"The global model stays as it is: {error}")
             return last
         if size(statistics):
-            changes.update(split(byzsgd.aggregate(others[:n], "median", 0), statistics))
+            changes.update(
+                split(byzsgd.aggregate(others[:n], "median" if self._options["f"] else "average", 0), statistics)
+            )
         changes.update((name, np.sort([each[name] for each in counts], axis=0)[n // 2]) for name in counters)
         return {
             name: np.asarray(array + changes[name], array.dtype) if name in changes else array

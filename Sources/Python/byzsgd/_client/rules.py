@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import functools
 import json
@@ -55,8 +56,8 @@ def aggregate(
             `module.state_dict()`.
         rule: The rule as in a topology, such as `"median"`, `"multi-krum:keep=3"` or
             `{"rule": "trimmed-mean", "before": ["nnm"]}`. `byzsgd.rules` lists the names.
-        f: How many of the vectors may be Byzantine. Without it, none may, and a `UserWarning` says so if that makes the
-            rule a plain average.
+        f: How many of the vectors may be Byzantine. As in a topology, the default is the most that the rule permits,
+            below a third of them. If that is 0 and makes the rule a plain average, a `UserWarning` says so.
         before: Steps that change the vectors before the rule, such as `["nnm", {"clip": 2}]`. `byzsgd.pre_aggregations`
             lists them.
         seed: For `bucketing`, which draws its buckets.
@@ -66,8 +67,9 @@ def aggregate(
         senders: For `memory`, a name for the sender of each vector. By default, it is the vector's index.
         threads: The maximum number of threads. It does not change the result.
         roles: For models: the module, the result of `byzsgd.roles`, or a list with the role of each layer. The rule
-            combines the trained layers. Local ones are omitted, or None in a list, and all others are medians. By
-            default, layers with names such as `running_var` are statistics, and integers beside floats are counters.
+            combines the trained layers. Local ones are omitted, or None in a list, and all others are medians.
+            Statistics are means if f is 0 or the rule is `average`. By default, layers with names such as `running_var`
+            are statistics, and integers beside floats are counters.
 
     Returns:
         The aggregate, with the form, the types and the device that most vectors have. Trained integers give float32.
@@ -98,7 +100,7 @@ def aggregate(
     """
     spelled = _spelled(rule, before)
     inputs = Vectors(vectors, roles)
-    tolerated = 0 if f is None else _integer(f, "f")
+    tolerated = _max_tolerated(spelled, len(inputs.rows)) if f is None else _integer(f, "f")
     seed = _integer(seed, "seed", MAX_SEED)
     threads = _integer(threads, "threads")
     previous = previous if previous is None else inputs.layers(previous, "previous")
@@ -113,14 +115,27 @@ def aggregate(
         tensors = sizes.ctypes.data, len(sizes)
         return _call("aggregate", rows, spelled, tolerated, seed, start, pointers, *tensors, threads)
 
-    result = inputs.map(call, _median, previous, apart=spelled in _coordinatewise())
+    result = inputs.map(
+        call, _median if tolerated and spelled != b"average" else _mean, previous, apart=spelled in _coordinatewise()
+    )
     if memory is not None:
         memory.update(histories)
     if roles is None and inputs.may_hide_statistics:
         warnings.warn(UNNAMED, stacklevel=2)
-    if f is None and (warning := _plain_average_warning(spelled, len(inputs.rows))):
+    if f is None and not tolerated and (warning := _plain_average_warning(spelled, len(inputs.rows))):
         warnings.warn(warning, stacklevel=2)
     return result
+
+
+@functools.lru_cache
+def _max_tolerated(spelled: bytes, n: int) -> int:
+    """The largest f below a third of n that a rule permits with its parameters and pre-aggregations."""
+    rows = [np.zeros(1, np.float32)] * n
+    for f in range((n - 1) // 3, 0, -1):
+        with contextlib.suppress(ValueError):
+            _call("aggregate", rows, spelled, f, 0, None, None, None, 0, 1)
+            return f
+    return 0
 
 
 def _histories(memory: dict[Any, Any], senders: Iterable[Hashable] | None, inputs: Vectors) -> dict[Any, Floats]:
@@ -141,6 +156,10 @@ def _histories(memory: dict[Any, Any], senders: Iterable[Hashable] | None, input
 
 def _median(rows: list[Floats]) -> Floats:
     return _call("aggregate", rows, b"median", 0, 0, None, None, None, 0, 1)
+
+
+def _mean(rows: list[Floats]) -> Floats:
+    return _call("aggregate", rows, b"average", 0, 0, None, None, None, 0, 1)
 
 
 def plain_average_warning(rule: Specification, before: PreAggregations, n: int) -> str | None:

@@ -72,13 +72,13 @@ class Vectors:
     def map(
         self,
         function: Callable[[list[Floats], Any], Floats],
-        median: Callable[[list[Floats]], Floats],
+        statistic: Callable[[list[Floats]], Floats],
         previous: Layers | None = None,
         apart: bool = False,
     ) -> Any:
-        """A vector with `function(rows, previous)` for the trained layers, and medians for the others.
+        """A vector with `function(rows, previous)` for the trained layers, and `statistic(rows)` for statistics.
 
-        If `apart`, the function is called for each layer, which saves copies.
+        Other layers get medians. If `apart`, the function is called for each layer, which saves copies.
         """
         results: dict[Any, Any] = {}
         try:
@@ -90,7 +90,7 @@ class Vectors:
                 rows = [row[key].reshape(-1) for row in self.rows]
                 is_averaged = self.roles[key] == STATISTIC and rows[0].size
                 # The middle one of the values is an integer for a counter, and may be infinite for a mask.
-                results[key] = median(rows) if is_averaged else np.sort(rows, axis=0)[len(rows) // 2].copy()
+                results[key] = statistic(rows) if is_averaged else np.sort(rows, axis=0)[len(rows) // 2].copy()
         except ValueError:
             self._check_finite()
             raise

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import sys
+import zlib
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._errors import ProgramError, warn
+from .._errors import ProgramError
 from .columns import column, columns, each, rows, take
 from .streams import Stream, is_instance, is_stream
 
@@ -41,13 +42,19 @@ class Worker:
         self.partition = partition
         # The number of the worker's examples by class, or in total if classes are unknown.
         self.examples: list[int] | None = None
+        # A checksum of the rows in each share, by which a resumed worker notices that it has others.
+        self.shares: set[int] = set()
+        # False once a script has begun its epochs, each of which may have other data.
+        self.remembers_shares = True
 
-    def share(self, data: Any, labels: ArrayLike | None = None, *, contiguous: bool | None = None) -> Any:
+    def share(
+        self, data: Any, labels: ArrayLike | None = None, *, contiguous: bool | None = None, among: int | None = None
+    ) -> Any:
         """Returns this worker's share of `data`, for experiments in which all workers have the same files.
 
         Shares are disjoint, and `data.partition` in the topology determines their sizes. They are random unless you ask
         for contiguous ones. Of a stream, the workers get the examples in turn, so it must have the same order on all of
-        them.
+        them. A run cannot be resumed if its workers would get other rows than before, as after you have added rows.
 
         Args:
             data: A tuple or dictionary of arrays, tensors or tables with a row for each example, a single one of these,
@@ -56,9 +63,11 @@ class Worker:
             labels: The class of each example, of shape (examples,). Partitions by class need it. By default, it is the
                 last entry of a tuple.
             contiguous: True if the rows form a sequence, such as the tokens of a text or a time series. Each worker
-                then gets one unbroken part. False if they are independent examples. The default is like False, but
-                warns if `data` may be a sequence: a text, a list of numbers, or a single array or table of up to two
-                dimensions, without `labels`.
+                then gets one unbroken part. False if they are independent examples. The default is like False. You
+                must choose if `data` may be a sequence: a text, a list of numbers, or a single array or table of up to
+                two dimensions, without `labels`.
+            among: The number of shares, by default `count`. With a fixed number, workers keep their rows when members
+                join or leave. Shares without a worker are not used.
 
         Returns:
             The worker's examples in the form of `data`, with arrays for tables. A DataLoader accepts the share of any
@@ -66,7 +75,7 @@ class Worker:
 
         Raises:
             ProgramError: `data` is a DataLoader, its parts differ in length, or the partition needs `labels` or a
-                length that is missing. Or `contiguous` is set for a stream, or with a partition by class.
+                length that is missing. Or `contiguous` is missing, set for a stream, or set with a partition by class.
 
         Examples:
             ```python
@@ -77,22 +86,27 @@ class Worker:
         """
         if hasattr(data, "batch_sampler"):
             raise ProgramError("worker.share takes a data set, not a DataLoader: make the DataLoader from its result")
+        among = self.count if among is None else among
+        if among < self.count:
+            raise ProgramError(f"worker.share got among={among}, but the workers' ids need {self.count} shares")
         if is_stream(data):
             if contiguous:
                 raise ProgramError("contiguous=True needs the length of the data, but worker.share got a stream")
-            return self._share_stream(data)
+            return self._share_stream(data, among)
         parts = columns(data, "worker.share")
         if parts is None and hasattr(data, "ndim"):
             parts = column(data, "worker.share")
         if labels is None and isinstance(parts, tuple):
             labels = parts[-1]
         count = len(data) if parts is None else rows(parts)
-        mine = np.sort(shares(self.partition, count, labels, self.count, self.seed, bool(contiguous))[self.index])
-        if contiguous is None and labels is None and len(mine) < count and may_be_sequence(data):
-            warn(
-                "worker.share got rows without targets, and gives each worker a random selection of them: pass "
-                "contiguous=True if they form a sequence, such as a text or a time series, and otherwise False"
+        if contiguous is None and labels is None and count and self.partition[0] != "own" and may_be_sequence(data):
+            raise ProgramError(
+                "worker.share got rows without targets, which a random share would tear apart if they form a sequence: "
+                "pass contiguous=True for a text or a time series, and contiguous=False for independent examples"
             )
+        mine = np.sort(shares(self.partition, count, labels, among, self.seed, bool(contiguous))[self.index])
+        if len(mine) < count and self.remembers_shares:
+            self.shares.add(zlib.crc32(mine.astype("<i8").tobytes()))
         self.examples = [len(mine)]
         if self.partition[0] in ("dirichlet", "classes") and count:
             classes = np.asarray(labels)
@@ -106,14 +120,14 @@ class Worker:
             return data[mine[0] : mine[-1] + 1] if len(mine) else data[:0]
         return Share(data, mine) if parts is None else each(parts, lambda part: take(part, mine))
 
-    def _share_stream(self, data: Any) -> Any:
+    def _share_stream(self, data: Any, among: int) -> Any:
         kind = self.partition[0]
         if kind not in ("equal", "own"):
             raise ProgramError(
                 f"data.partition '{kind}' needs the {'number' if kind == 'sizes' else 'classes'} of all examples, but "
                 "worker.share got a stream: pass a data set with examples by index, or use the partition 'equal'"
             )
-        return stream_share(data, 0, 1) if kind == "own" else stream_share(data, self.index, self.count)
+        return stream_share(data, 0, 1) if kind == "own" else stream_share(data, self.index, among)
 
 
 def may_be_sequence(data: Any) -> bool:

@@ -19,8 +19,8 @@ from .._roles import COUNTER, STATISTIC, TRAINED, are_positions, assigned, possi
 
 Arrays = dict[str, NDArray[Any]]
 
-# Advice for the rule average, with which the servers take medians of statistics.
-FOR_MEANS = f"For means of all arrays, as in Flower, set model.roles to {{'*': {TRAINED}}}"
+# The rules without a defence. With them, servers average statistics like all other arrays.
+AVERAGES = "average", "fedavg"
 
 
 def arrays_in(record: ArrayRecord) -> Arrays:
@@ -121,6 +121,21 @@ class Layout:
             if self._types[name].kind != "f" and array.dtype.kind == "f" and (array % 1 > 0).any():
                 raise UnsupportedError(f"the initial array {name!r} has integers, but is trained: begin with floats")
 
+    def check_precision(self, common: Arrays, own: Arrays, is_dry_run: bool) -> None:
+        """Refuses 64-bit arrays whose change from `common` to `own` would be rounded away in part.
+
+        In a run, it only warns, since attackers can cause large values.
+        """
+        for name in self.trained:
+            if own[name].dtype == np.float64 and is_rounded_away(own[name], common[name] - own[name]):
+                problem = (
+                    f"a run has 32-bit floats, which round away a part of the changes of the 64-bit array {name!r}: "
+                    "scale the data so that its values are smaller"
+                )
+                if is_dry_run:
+                    raise UnsupportedError(problem)
+                warn(problem)
+
     def read(self, vector: Vector) -> Arrays:
         """Copies the arrays out of a vector, in the app's order and types."""
         arrays = {}
@@ -134,11 +149,6 @@ class Layout:
         for name in self.trained:
             precision = np.result_type(common[name], own[name], np.float32)
             result.tensors[name][...] = np.subtract(common[name], own[name], dtype=precision)
-            if precision == np.float64 and is_rounded_away(own[name], result.tensors[name]):
-                warn(
-                    f"a run has 32-bit floats, which round away a part of the changes of the 64-bit array {name!r}: "
-                    "scale the data so that its values are smaller"
-                )
         for name in self._measured:
             result.tensors[name][...] = own[name]
 
@@ -177,8 +187,7 @@ def roles_of(arrays: Arrays, patterns: Mapping[str, str], rule: str | None = Non
     explained = {name for layer in normalisations for name in layer}
     suspects = possible_statistics(arrays)
     undecided = [name for pair in zip(suspects[::2], suspects[1::2]) if pair[1] not in explained for name in pair]
-    # fedavg averages statistics like all other arrays, so none need be known.
-    if undecided and not patterns and rule != "fedavg":
+    if undecided and not patterns and rule not in AVERAGES:
         line = ", ".join(f"{name}: {STATISTIC}" for name in dict.fromkeys(undecided))
         raise ProgramError(
             f"the arrays have no names, and {some(undecided)} may be means and variances of a normalisation, which an "

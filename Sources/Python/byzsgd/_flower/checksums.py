@@ -30,9 +30,12 @@ class Checksums:
     """Has a checksum for each key, of all its values so far. So any later round still shows a difference."""
 
     def __init__(self) -> None:
-        self._by_key = {OTHER_KEYS: 0}
+        self.by_key = {OTHER_KEYS: 0}
+        # The keys that have had several values, apart from the round's number, and the first value of each key.
+        self.varying: set[str] = set()
+        self._first: dict[str, str] = {}
 
-    def add(self, messages: list[Message]) -> None:
+    def add(self, messages: list[Message], round_number: int) -> None:
         """Adds the messages to all nodes, since a strategy may give each node a value of its own on purpose."""
         sent: dict[str, dict[int, str]] = defaultdict(dict)
         for message in messages:
@@ -45,14 +48,16 @@ class Checksums:
             values = set(by_node.values())
             text = repr(values if len(values) == 1 else sorted(by_node.items()))
             name = key.encode("unicode_escape").decode()[:MAX_KEY_LENGTH]
-            if name not in self._by_key and len(self._by_key) > MAX_KEYS:
+            if name not in self.by_key and len(self.by_key) > MAX_KEYS:
                 name = OTHER_KEYS
-            self._by_key[name] = zlib.crc32(text.encode(), self._by_key.get(name, 0))
+            self.by_key[name] = zlib.crc32(text.encode(), self.by_key.get(name, 0))
+            if self._first.setdefault(key, text) != text and values != {str(round_number)}:
+                self.varying.add(name)
 
     def added_to(self, validation: dict[str, Any] | None) -> dict[str, Any]:
         """A validation with the checksums among its metrics."""
         validation = validation or measurement(None, **{UNMEASURED: 1})
-        checksums = {CHECKSUM_PREFIX + name: checksum for name, checksum in self._by_key.items()}
+        checksums = {CHECKSUM_PREFIX + name: checksum for name, checksum in self.by_key.items()}
         metrics = {**validation["metrics"], **checksums}
         if len(metrics) > MAX_METRICS:
             warn("the app has too many metrics, so the run cannot check that all sites get the same configuration")

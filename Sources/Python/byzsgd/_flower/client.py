@@ -43,6 +43,8 @@ class Client:
         self._last_reply = RecordDict()
         # Why that reply has no metrics; None if it has them.
         self.training_error: Exception | None = None
+        # As of its last training; None unless it adjusts its labels.
+        self.class_counts: list[int] | None = None
 
     def begin(self, first: GradientRequest) -> None:
         """Loads the state for the worker's first request."""
@@ -86,14 +88,17 @@ class Client:
     def train(self, message: Message, model: Arrays, node: Node, keeps_state: bool = True) -> tuple[RecordDict, Arrays]:
         """Trains from `model`, and returns the reply without its arrays, and these."""
         addressed = self._addressed(message, with_arrays(message.content, model))
-        reply = self._call(addressed, node.request, keeps_state).reply
+        answer = self._call(addressed, node.request, keeps_state)
+        reply = answer.reply
         if isinstance(reply, Error):
             raise ProgramError(f"the client has answered a train message with an error: {reply.reason}")
         arrays = only_arrays(reply, "client")
         node.layout.check(arrays, "client")
         node.layout.check_integers(arrays)
+        node.layout.check_precision(model, arrays, is_dry_run=node.request.measures_length)
         self._last_reply = with_arrays(reply, {})
         self.training_error = None
+        self.class_counts = answer.class_counts
         return self._last_reply, arrays
 
     def last_reply(self, message: Message, node: Node) -> RecordDict:
@@ -146,7 +151,8 @@ class Client:
         key = None
         if request and request.reproducible:
             key = request.worker.seed, request.worker.index, request.step, request.draw
-        answer = self._process.call(Call(message, context, self._app.client_source(), key))
+        adjustment = (request.class_weights, request.logit_offsets) if request else (None, None)
+        answer = self._process.call(Call(message, context, self._app.client_source(), key, *adjustment))
         if keeps_state:
             self._state = answer.state
         return answer

@@ -6,20 +6,34 @@ import contextlib
 import math
 import re
 import sys
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
 from flwr.app import RecordDict
 
+from .._errors import ProgramError
 from .._node.metrics import MAX_METRICS, measurement
 from .._node.sample import validation
 
-# Flower has no fixed names. The first metric that matches the first possible pattern counts.
-LOSS_NAMES = r"loss", r"(eval|val|test)\w*[-_ /]loss", r".*loss", r"loss.*"
-ACCURACY_NAMES = r"acc(uracy)?", r"(eval|val|test)\w*[-_ /]acc(uracy)?", r"(.*[-_ /])?acc(uracy)?([-_ /].*)?"
-EXAMPLES_NAMES = (r"num[-_]?(examples|samples)",)
+# Flower has no fixed names for these metrics. A name in `declared` counts first, and then the patterns in their order.
+NAMES = {
+    "loss": ("loss", r"(eval|val|test)[-_]loss"),
+    "accuracy": (r"acc(uracy)?", r"(eval|val|test)[-_]acc(uracy)?"),
+    "train_loss": (r"train[-_]loss", "loss"),
+    "examples": (r"num[-_]?(examples|samples)",),
+}
+declared: dict[str, str] = {}
 # Marks the results of `evaluate_fn` among the metrics of a validation. `Validation` in Swift knows it, too.
 CENTRAL_PREFIX = "evaluate_fn/"
+
+
+def name_metrics(names: Mapping[str, Any]) -> None:
+    """Takes the topology's `metric_names`. The default still applies to a reply that lacks such a name."""
+    for meaning, name in names.items():
+        if meaning not in NAMES:
+            raise ProgramError(f"metric_names: {meaning} must be one of {', '.join(NAMES)}")
+        declared[meaning] = str(name)
 
 
 def loss_observer() -> Any:
@@ -38,28 +52,26 @@ def metrics_in(content: RecordDict) -> dict[str, Any]:
     return metrics | {name: value for name, value in legacy.items() if is_number(value) and name not in metrics}
 
 
-def take(metrics: dict[str, Any], patterns: tuple[str, ...]) -> float | None:
-    """Removes the number whose name matches the first possible pattern, and returns it."""
-    for pattern in patterns:
-        for name, value in metrics.items():
-            if not isinstance(value, list) and re.fullmatch(pattern, name.lower()):
-                return metrics.pop(name)
-    return None
+def take(metrics: dict[str, Any], meaning: str) -> float | None:
+    """Removes the number with a meaning of `NAMES`, and returns it."""
+    matches = [name for pattern in NAMES[meaning] for name in metrics if re.fullmatch(pattern, name.lower())]
+    names = [declared.get(meaning), *matches]
+    return next((metrics.pop(name) for name in names if name in metrics and not isinstance(metrics[name], list)), None)
 
 
 def count_examples(content: RecordDict) -> int | None:
     """The number of examples that a reply states; None unless it has a possible one."""
-    count = take(metrics_in(content), EXAMPLES_NAMES)
+    count = take(metrics_in(content), "examples")
     return int(count) if count is not None and 0 <= count < 2**48 else None
 
 
 def counts_examples(name: str) -> bool:
-    return bool(re.fullmatch(EXAMPLES_NAMES[0], name.lower()))
+    return bool(re.fullmatch(NAMES["examples"][0], name.lower())) or name == declared.get("examples")
 
 
 def weight_in(content: RecordDict, key: str | None) -> float | None:
     """The number in the metric `key`, or without a key that of the examples; None if the reply has none."""
-    value = metrics_in(content).get(key) if key else take(metrics_in(content), EXAMPLES_NAMES)
+    value = metrics_in(content).get(key) if key else take(metrics_in(content), "examples")
     return None if isinstance(value, list) else value
 
 
@@ -75,15 +87,15 @@ def set_weight(content: RecordDict, key: str | None, weight: int) -> None:
 
 
 def training_loss(content: RecordDict) -> float | None:
-    return take(metrics_in(content), (r"train\w*[-_ /]\w*loss", *LOSS_NAMES))
+    return take(metrics_in(content), "train_loss")
 
 
 def validation_in(content: RecordDict, observer: Any) -> dict[str, Any]:
     """The metrics of a reply as a validation, with as much of its sample as they or the `observer` show."""
     metrics = metrics_in(content)
-    loss = take(metrics, LOSS_NAMES)
-    accuracy = take(metrics, ACCURACY_NAMES)
-    take(metrics, EXAMPLES_NAMES)
+    loss = take(metrics, "loss")
+    accuracy = take(metrics, "accuracy")
+    take(metrics, "examples")
     by_example = ("predictions", "targets", "losses")
     values = {name: value for name, value in metrics.items() if isinstance(value, list) == (name in by_example)}
     measured = validation(**{**values, "loss": loss, "accuracy": accuracy})
@@ -102,7 +114,7 @@ def with_central_metrics(measured: dict[str, Any] | None, central: dict[str, Any
     numbers = {str(name): value for name, value in central.items() if is_number(value)}
     if not numbers:
         return measured
-    numbers = {"loss": take(numbers, LOSS_NAMES), "accuracy": take(numbers, ACCURACY_NAMES), **numbers}
+    numbers = {"loss": take(numbers, "loss"), "accuracy": take(numbers, "accuracy"), **numbers}
     added = measurement(None, **{CENTRAL_PREFIX + name: value for name, value in numbers.items()})["metrics"]
     measured = measured or measurement(None)
     if len(metrics := {**added, **measured["metrics"]}) > MAX_METRICS:

@@ -23,6 +23,7 @@ from flwr.clientapp import ClientApp
 
 from .._errors import FinalError, ProgramError, UnsupportedError, is_out_of_memory, log, warn, warnings
 from .._node.bridge import Bridge, NodeGone
+from .._node.labels import client_labels
 from . import output
 from .generators import ClientGenerators
 from .metrics import count_examples, loss_observer, validation_in
@@ -38,6 +39,9 @@ class Call:
     source: Any
     # Determines the random numbers of a reproducible run.
     key: object
+    # As in the node's request.
+    class_weights: list[float] | None
+    logit_offsets: list[float] | None
 
 
 @dataclass
@@ -46,6 +50,8 @@ class Answer:
     state: RecordDict
     # The result of an evaluation, as the node takes it.
     validation: dict[str, Any] | None = None
+    # None unless the client adjusts its labels.
+    class_counts: list[int] | None = None
 
 
 class Failure:
@@ -175,6 +181,8 @@ class Service:
 
     def _answer(self, call: Call, client: ClientApp) -> Answer:
         call.source = None
+        client_labels.weights = call.class_weights
+        client_labels.offsets = call.logit_offsets
         kind = call.message.metadata.message_type.partition(".")[0]
         if kind != "get_parameters":
             self._generators.begin_training(call.key)
@@ -185,8 +193,11 @@ class Service:
             raise ProgramError(f"the ClientApp must return a Message, not {type(reply).__name__}")
         if error := error_in(reply):
             return Answer(error, call.context.state)
+        if kind == "train":
+            client_labels.check_use()
         validates = kind == "evaluate" and count_examples(reply.content) != 0
-        return Answer(reply.content, call.context.state, validation_in(reply.content, observer) if validates else None)
+        validation = validation_in(reply.content, observer) if validates else None
+        return Answer(reply.content, call.context.state, validation, client_labels.counts)
 
     def _receive(self) -> None:
         self._call = None

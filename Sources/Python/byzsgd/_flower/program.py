@@ -16,7 +16,7 @@ from .settings import Settings
 def serve(bridge: Bridge, directory: str, arguments: list[str], workspace: dict[str, Any]) -> None:
     """Runs the app in `directory`. `workspace` has the fields of `Workspace` in Swift."""
     check_version(import_flower())
-    from . import grid, legacy, observation, output
+    from . import grid, legacy, metrics, observation, output
     from .process import ClientProcess
     from .project import Project
     from .scripts import ScriptPair, SimulationScript
@@ -31,6 +31,7 @@ def serve(bridge: Bridge, directory: str, arguments: list[str], workspace: dict[
     if log := workspace.get("log") if "output" in workspace else os.devnull:
         output.print_to(log)
     with output.fatal_errors():
+        metrics.name_metrics(settings.metric_names)
         kind = ScriptPair if settings.client else SimulationScript if settings.server else Project
         app = kind(settings)
     grid.set_identity()

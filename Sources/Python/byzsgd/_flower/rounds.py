@@ -1,4 +1,4 @@
-"""Three ways to answer the rounds of an app's server: a dry run, training, and a site's evaluation."""
+"""Answers the rounds of an app's server, for training or for a site's evaluation."""
 
 from __future__ import annotations
 
@@ -6,13 +6,12 @@ import abc
 import copy
 from typing import Any
 
-import numpy as np
 from flwr.app import Error, Message, RecordDict
 
-from .._errors import ProgramError, UnsupportedError, warn, warnings
+from .._errors import ProgramError, UnsupportedError, warn
 from .._node.messages import GradientAnswer, GradientRequest
 from .._node.metrics import finite
-from .arrays import FOR_MEANS, Arrays, only_arrays, with_arrays
+from .arrays import Arrays, only_arrays, with_arrays
 from .checksums import Checksums
 from .client import Client
 from .metrics import count_examples, is_usable, set_weight, training_loss, weight_in, with_central_metrics
@@ -81,7 +80,7 @@ class Rounds(abc.ABC):
             self.check_average(only_arrays(content, "server"))
         replies, progress.average = self._replies(self._client.own_message(messages), messages)
         # Only now, since the worker has just reported the results of the previous round.
-        progress.checksums.add(messages)
+        progress.checksums.add(messages, progress.rounds + 1)
         progress.rounds += 1
         progress.replies = len(replies)
         progress.has_average = False
@@ -89,7 +88,7 @@ class Rounds(abc.ABC):
         return replies
 
     def evaluate(self, messages: list[Message]) -> list[Message]:
-        self._progress.checksums.add(messages)
+        self._progress.checksums.add(messages, self._progress.rounds)
         message = self._client.own_message(messages)
         has_model = len(message.content.array_records) == 1
         if has_model and self._is_average(only_arrays(message.content, "server")):
@@ -104,6 +103,10 @@ class Rounds(abc.ABC):
         if isinstance(reply, Error) or weight_in(reply, self._progress.weight_key) == 0:
             return []
         return [Message(copy.deepcopy(reply), reply_to=message)]
+
+    def note_difference(self, difference: str, remedy: str) -> None:
+        """Warns that the app does what a run cannot do. Only a dry run refuses, since attackers may cause it."""
+        warn(f"{difference}: {remedy}")
 
     def check_average(self, arrays: Arrays) -> None:
         if not self._is_average(arrays):
@@ -134,78 +137,6 @@ class Rounds(abc.ABC):
         return self._evaluation
 
 
-class DryRun(Rounds):
-    """Goes through the rounds before a run. Every node replies with an invented model, which shows any other rule."""
-
-    # A loop of the app's own may wait for a good model, and so never end.
-    MAX_UNDECLARED_ROUNDS = 10
-    # The mean of the last replies without their weights, if they had unequal ones.
-    _plain_mean: Arrays | None = None
-    # The model in the last train messages.
-    _sent: Arrays | None = None
-
-    def _replies(self, own: Message, messages: list[Message]) -> tuple[list[Message], Arrays]:
-        if self._progress.declared_rounds is None and self._progress.rounds >= self.MAX_UNDECLARED_ROUNDS:
-            self.end()
-        self._sent = only_arrays(own.content, "server")
-        content = self._client.last_reply(own, self.node)
-        # Their mean differs from their median, from each of them, and from the previous mean.
-        shifts = 0.1 * (2 - self._progress.rounds % 2) * (np.arange(1, len(messages) + 1) / len(messages)) ** 3
-        replies = [
-            Message(with_arrays(content, self._shifted(shift)), reply_to=message)
-            for shift, message in zip(shifts, messages)
-        ]
-        key = self._progress.weight_key
-        has_weights = self._progress.is_weighted and (key is not None or weight_in(content, None) is not None)
-        weights = [index + 1 if has_weights else 1 for index in range(len(replies))]
-        for reply, weight in zip(replies, weights):
-            set_weight(reply.content, key, weight)
-        self._plain_mean = self._shifted(shifts.mean()) if has_weights else None
-        return replies, self._shifted(np.average(shifts, weights=weights))
-
-    def _reject_other_average(self, arrays: Arrays) -> None:
-        if self._plain_mean and self._are_equal(arrays, self._plain_mean):
-            raise UnsupportedError(
-                "the app's server gives all sites the same weight, but fedavg weights them by their examples: add to "
-                "the topology training: {aggregation: average}" + f". {FOR_MEANS}" * bool(self.node.layout.statistics)
-            )
-        if self._has_applied_as_change(arrays):
-            raise UnsupportedError(
-                "the app's server adds the mean of the replies to its model, or subtracts it, but a run takes each "
-                "reply as a model: let the clients return their trained arrays, and the strategy their mean"
-            )
-        super()._reject_other_average(arrays)
-
-    def _has_applied_as_change(self, arrays: Arrays) -> bool:
-        """Whether `arrays` are the previous model plus or minus the average of the replies."""
-        before = self._sent
-        average = self._progress.average
-        if not before or not average:
-            return False
-        change = {name: np.subtract(arrays[name], before[name], dtype=float) for name in arrays}
-        return any(self._are_equal({name: sign * change[name] for name in change}, average) for sign in (1, -1))
-
-    def _shifted(self, shift: float) -> Arrays:
-        model = dict(self.node.model)
-        for name in self.node.layout.trained:
-            if (array := model[name]).dtype.kind == "f":
-                # Moving away from 0 keeps the rounding errors of the mean small beside it.
-                model[name] = np.asarray(array + np.copysign(shift, array), array.dtype)
-        return model
-
-    def _evaluate_global_model(self, message: Message) -> RecordDict | Error:
-        # This host may have no data. Workers warn of their own evaluations.
-        count = len(warnings)
-        reply = super()._evaluate_global_model(message)
-        del warnings[count:]
-        return reply
-
-    def end(self) -> None:
-        answer = GradientAnswer(loss=None, steps_alone=self._progress.declared_rounds)
-        self.node.bridge.answer_gradient(self.node.request, answer)
-        self.node.serve_without_app()
-
-
 class Training(Rounds):
     """Trains in the rounds that the node asks for. Those that a slow or restarted worker has missed pass at once."""
 
@@ -230,7 +161,8 @@ class Training(Rounds):
         self._client.save(request)
         weight = self._weight(reply)
         node.layout.write_change(node.model, node.model if weight == 0 else arrays, request.result)
-        answer = GradientAnswer(None if weight == 0 else loss, self._results(), examples, weight)
+        counts = self._client.class_counts if request.counts_classes else None
+        answer = GradientAnswer(None if weight == 0 else loss, self._results(), examples, weight, class_counts=counts)
         node.bridge.answer_gradient(request, answer)
         node.advance()
         self._evaluation = None

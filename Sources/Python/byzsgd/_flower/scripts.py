@@ -18,7 +18,7 @@ from typing import Any
 
 from flwr.clientapp import ClientApp
 
-from .._errors import ProgramError, UnsupportedError, warn
+from .._errors import ProgramError, UnsupportedError
 from .._node.workspace import making_room
 from . import legacy
 from .app import App
@@ -133,11 +133,8 @@ class SimulationScript(Scripts):
         if "partition-id" not in self.settings.node_config:
             refuse(f"the script simulates clients, but the node_config lacks partition-id. {PARTITION_ADVICE}")
         workers = self.settings.workers
-        mismatch = f"the script simulates {count} clients, but the run has {workers} workers"
-        if count < workers:
-            refuse(f"{mismatch}: make the numbers equal")
-        if count > workers > 1:
-            warn(f"{mismatch}, so the data of the other clients are not used: make the numbers equal")
+        if workers > 1 and count != workers:
+            refuse(f"the script simulates {count} clients, but the run has {workers} workers: make the numbers equal")
 
     def client_source(self) -> Any:
         # Ray's processes inherit the script's arguments, variables, module path and directory.

@@ -36,19 +36,20 @@ class Settings:
 
     Args:
         directory: That of the app.
-        arguments: Options `--run-config`, `--node-config` and `--roles`, each with pairs, of which the last value
-            counts. Any others are those of a script.
+        arguments: Options `--run-config`, `--node-config`, `--roles` and `--metric-names`, each with pairs, of which
+            the last value counts. Any others are those of a script.
         workspace: The fields of `Workspace` in Swift. Its `FlowerContext` explains the attributes.
     """
 
     def __init__(self, directory: str, arguments: list[str], workspace: dict[str, Any]) -> None:
         parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
-        for option in "--run-config", "--node-config", "--roles":
+        for option in "--run-config", "--node-config", "--roles", "--metric-names":
             parser.add_argument(option, nargs="?", const="", action="append", default=[])
         options, self.script_arguments = parser.parse_known_args(arguments)
         self.directory = directory
         self.run_config = dict(pairs(options.run_config))
         self.roles = dict(pairs(options.roles))
+        self.metric_names = dict(pairs(options.metric_names))
         # Only the worker of a real run has a state.
         has_secret = "state" in workspace and os.environ.get("BYZSGD_REPRODUCIBLE") != "1"
         self.secret = site_secret(workspace["state"]) if has_secret else None

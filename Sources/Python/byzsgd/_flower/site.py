@@ -11,20 +11,21 @@ from typing import Any
 import numpy as np
 from flwr.app import ArrayRecord, Context, Message, RecordDict
 
-from .._errors import UnsupportedError, annotate, some, warn
+from .._errors import UnsupportedError, annotate, warn
 from .._node.bridge import Bridge
 from .._node.workspace import making_room
 from . import strategies
 from .app import App
-from .arrays import FOR_MEANS, Arrays, Layout, arrays_in, only_arrays, record_of
+from .arrays import AVERAGES, Arrays, Layout, arrays_in, only_arrays, record_of
 from .backup import Backup
 from .client import Client
+from .dry_run import DryRun
 from .grid import RUN_ID, SERVER_ID, SiteGrid
 from .metrics import counts_examples
 from .node import Node
 from .output import fatal_errors, refuse
 from .process import ClientProcess
-from .rounds import DryRun, Evaluation, Progress, Rounds, Training
+from .rounds import Evaluation, Progress, Rounds, Training
 
 
 class Site:
@@ -77,6 +78,7 @@ class Site:
         """The context in which Flower's own loop runs so many rounds of a strategy."""
         for name, count in strategies.node_minimums(strategy):
             self.grid.require(count, name)
+        strategies.sample_all(strategy)
         optimizer = strategies.take_optimizer(strategy)
         if self._rounds and self._progress.average and (optimizer or self._progress.optimizer):
             refuse(
@@ -110,8 +112,7 @@ class Site:
         self._first_reader = self._first_reader or reader
         warn(
             f"{self._first_reader} will see only one reply in each round, with the global model and the site's own "
-            "metrics. So means of metrics, and a best model, a schedule or weights that follow from replies, will "
-            "differ from Flower's, and between sites"
+            "metrics. So the means that it reports, and a best model that it keeps by them, are those of one site"
         )
 
     def note_central_evaluation(self, metrics: dict[str, Any]) -> None:
@@ -123,7 +124,10 @@ class Site:
         assert self._rounds
         assert self._progress.average
         if arrays is None:
-            warn("the strategy has discarded a round, but the run's servers have used it, so the app gets their model")
+            self._rounds.note_difference(
+                "the strategy discards a round, but the run's servers use every one",
+                "return the average in each round, and keep a best model in evaluate_fn",
+            )
             return record_of(self._progress.average)
         self._rounds.check_average(arrays_in(arrays))
         return arrays
@@ -150,9 +154,8 @@ class Site:
         if self._strategy is None:
             self._note_reader("the app's own call of grid.send_and_receive")
         rounds = self._rounds or self._begin(only_arrays(messages[0].content, "server"), is_shared=True)
+        self._check_recipients(messages, rounds, *kinds)
         if kinds == {"evaluate"}:
-            if len(messages) < self._app.settings.workers:
-                warn("the strategy leaves some clients out of an evaluation, but here all workers evaluate")
             for reader in strategies.own_methods(self._strategy, ("aggregate_evaluate",)):
                 self._note_reader(reader)
             return rounds.evaluate(messages)
@@ -160,7 +163,6 @@ class Site:
             self._check_weights()
         if self._strategy is None:
             self._progress.declared_rounds = None
-        self._check_recipients(messages)
         # From the round that ends with the node's model on, what the app writes is right.
         if self._progress.rounds + 1 >= rounds.node.request.step:
             self._backup.restore()
@@ -172,14 +174,16 @@ class Site:
             )
         return replies
 
-    def _check_recipients(self, messages: list[Message]) -> None:
+    def _check_recipients(self, messages: list[Message], rounds: Rounds, kind: str) -> None:
         recipients = {message.metadata.dst_node_id for message in messages}
-        if len(recipients) < len(messages):
+        if len(recipients) < len(messages) and kind == "train":
             raise UnsupportedError("the app sends several train messages to one client in a round, but it trains once")
-        if len(recipients) < self._app.settings.workers:
-            warn(
-                "the strategy leaves some clients out of a round, but here all workers train, if need be with the "
-                "message for another one. To hold out a site's data, remove its worker from the topology"
+        is_unwanted = kind == "evaluate" and strategies.skips_evaluation(self._strategy)
+        if len(recipients) < self.grid.count and not is_unwanted:
+            rounds.note_difference(
+                f"the app chooses which clients {kind}, but here all workers do",
+                "send the messages to all clients, or leave the choice to FedAvg. To hold out a site's data, remove "
+                "its worker from the topology",
             )
 
     def _begin(self, initial: Arrays, is_shared: bool) -> Rounds:
@@ -189,14 +193,12 @@ class Site:
         request = node.request
         self._progress.average = initial
         self._client.begin(request)
-        if not request.stays_at_site:
-            self._check_optimizer(node.layout)
-        if settings.rule == "average" and settings.workers > 1 and node.layout.statistics:
-            warn(f"the rule average takes medians of the statistics {some(node.layout.statistics)}. {FOR_MEANS}")
         if is_shared and request.step == 0 and not self._bridge.initial_model:
             compare_initial(initial, node.model)
         kind = DryRun if request.measures_length else Evaluation if request.stays_at_site else Training
         self._rounds = kind(node, self._client, self._progress)
+        if not request.stays_at_site:
+            self._check_optimizer(self._rounds)
         return self._rounds
 
     def _check_weights(self) -> None:
@@ -208,15 +210,20 @@ class Site:
                 "training.aggregation: fedavg"
             )
 
-    def _check_optimizer(self, layout: Layout) -> None:
+    def _check_optimizer(self, rounds: Rounds) -> None:
         optimizer = self._progress.optimizer
         if optimizer and optimizer != self._app.settings.server_optimizer:
             raise UnsupportedError(
                 "the strategy has an optimizer, which the run's servers must apply with the same values. Give the "
                 f"topology's section training these fields, or byzsgd try the option --set 'training={optimizer}'"
             )
-        if optimizer and layout.statistics:
-            warn("unlike Flower, the run does not apply the strategy's optimizer to statistics such as running means")
+        statistics = rounds.node.layout.statistics
+        if optimizer and statistics and self._app.settings.rule in AVERAGES:
+            roles = ", ".join(f"{name!r}: trained" for name in statistics)
+            rounds.note_difference(
+                "Flower applies the strategy's optimizer to statistics, too, but the run's servers only average those",
+                f"add to the topology's model the line roles: {{{roles}}}",
+            )
 
 
 def compare_initial(own: Arrays, of_servers: Arrays) -> None:

@@ -36,6 +36,19 @@ def node_minimums(strategy: Any) -> Iterator[tuple[str, int]]:
                 yield name, count
 
 
+def sample_all(strategy: Any) -> None:
+    """Lets a strategy's random samples include all clients. Any that it still leaves out are its own choice."""
+    for layer in layers(strategy):
+        for name in "fraction_train", "fraction_fit", "fraction_evaluate":
+            if name in vars(layer) and not (name == "fraction_evaluate" and skips_evaluation(layer)):
+                setattr(layer, name, 1.0)
+
+
+def skips_evaluation(strategy: Any) -> bool:
+    """Whether a strategy wants no client to evaluate. Some versions of Flower then still sample a few."""
+    return any(getattr(layer, "fraction_evaluate", 1) == 0 for layer in layers(strategy))
+
+
 def weight_key(strategy: Any) -> str | None:
     """The metric by which a strategy of the Message API weights replies."""
     return next(filter(None, (getattr(layer, "weighted_by_key", None) for layer in layers(strategy))), None)

@@ -8,18 +8,20 @@ from functools import partial
 from typing import Any, TypeVar
 
 import torch
+from torch.utils.data import DataLoader
 
 from .._data.names import Names
 from .._data.shares import Worker
 from .._errors import ProgramError
+from .._model.adjusted import AdjustedLabels
 from .._model.layout import as_module
 from .._model.network import Network
 from .._model.tensors import describe
 from .._node.bridge import Bridge
+from .._node.labels import LabelExchange
 from .._node.messages import Description, EvaluationRequest
 from .._worker.model_files import handle_file
 from .._worker.runtime import use_threads
-from .adjusted import AdjustedLabels
 from .loader import Loader
 from .loop import Loop
 from .testing import ServerTest
@@ -67,8 +69,8 @@ class JoinedRun:
     def loader(self, batches: Batches, accumulate: int = 1) -> Batches:
         """Gives a loader the length of the run's epochs, which is the same at every site.
 
-        A site with few examples repeats them in an epoch. One with many continues in the next epoch, if you
-        call this before `epochs`. A call inside an epoch begins with the first batch.
+        A site with few examples repeats them in an epoch. One with many continues in the next epoch. If you call
+        this inside an epoch, an unshuffled loader first reads past the batches of earlier epochs.
 
         Args:
             batches: A DataLoader, or anything else that can be iterated several times. It needs no length.
@@ -84,6 +86,8 @@ class JoinedRun:
         if not hasattr(batches, "__iter__") and not hasattr(batches, "__getitem__"):
             raise ProgramError(f"run.loader needs batches, such as a DataLoader, not {describe(batches)}")
         require_count(accumulate, "accumulate= of run.loader")
+        if isinstance(batches, DataLoader) and isinstance(batches.sampler, AdjustedLabels):
+            batches.sampler.check_length(batches.dataset)
         return Loader(self.loop, batches, accumulate) if self.loop else batches  # type: ignore[return-value]
 
     def adjust(self, labels: Any, classes: int) -> AdjustedLabels:
@@ -110,7 +114,7 @@ class JoinedRun:
             loss = F.cross_entropy(adjusted(model(inputs)), targets)
             ```
         """
-        return AdjustedLabels(self.loop, labels, classes)
+        return AdjustedLabels(self.loop.labels if self.loop else LabelExchange(), labels, classes)
 
     def epochs(self, count: int | range, *parts: Any) -> Iterator[int]:
         """Replaces `range(count)`, as in `for epoch in run.epochs(5, optimizer, scheduler)`.

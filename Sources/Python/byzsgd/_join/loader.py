@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import math
+import zlib
 from collections.abc import Iterable, Iterator
 from typing import Any
 
 from torch.utils.data import RandomSampler, SubsetRandomSampler, WeightedRandomSampler
 
-from .._errors import ProgramError, warn
+from .._errors import ProgramError
 from .._model import generators
+from .._model.frozen import bits
+from .._model.tensors import tensors_in
 from .loop import Loop
 
 
@@ -62,6 +64,10 @@ class Loader:
             yield from self.batches
             return
         loop.begin_batches(self.batches, self.steps_alone)
+        is_new = self._number is None and self._rest is None
+        is_new_stream = is_new and self.steps_alone is None
+        if is_new:
+            self._skip_earlier_epochs()
         first = loop.machine.steps_taken
         count = 0
         idle = 0
@@ -71,14 +77,17 @@ class Loader:
             steps = loop.machine.steps_taken
             loop.begin_batch()
             batch = self._next()
-            if loop.machine.remaining_steps == 1:
-                self._warn_of_unread_batches()
+            if is_new_stream and not count:
+                start = [zlib.crc32(bits(each).cpu().numpy().tobytes()) for each in tensors_in(batch)] or repr(batch)
             yield batch
             count += 1
             idle = idle + 1 if loop.machine.steps_taken == steps else 0
             if self.ends_with_pass and idle and loop.machine.remaining_steps == 1 and self.is_at_end_of_pass:
                 break
         steps = loop.machine.steps_taken - first
+        # A worker that has skipped steps leaves a rest, too, and attackers can cause that.
+        if is_new_stream and steps == loop.machine.clock.epoch_steps:
+            self._check_unread_stream(start)
         if self._is_measured and steps > 3 and count >= 2 * steps * self.accumulate:
             raise ProgramError(
                 f"the script took {steps} steps with {count} batches, so len(loader) is wrong: write "
@@ -118,20 +127,24 @@ class Loader:
     def _is_kept(self) -> bool:
         return self._number is not None and not hasattr(getattr(self.batches, "batch_sampler", None), "sample_rate")
 
-    def _warn_of_unread_batches(self) -> None:
-        """Warns in an epoch's last step if the script begins the same order anew in each epoch, and never ends it.
-
-        It may have other data in each epoch, so a new loader cannot simply continue where the previous one has stopped.
-        """
+    def _skip_earlier_epochs(self) -> None:
+        """Begins where one loader for all epochs would be, since the last batches would otherwise never be read."""
         machine = self._loop.machine
-        is_made_anew = self._first_pass > 0 and self._pass == self._first_pass
-        is_longer = (self.steps_alone or math.inf) > machine.clock.epoch_steps
-        if is_made_anew and is_longer and not machine.is_in_missed_epoch and not is_shuffled(self.batches):
-            warn(
-                "run.loader was called inside an epoch that ends before the loader's last batch. Each such call begins "
-                "with the first batch, so the last ones may never be used: call run.loader once before run.epochs, or "
-                "give the DataLoader shuffle=True and no generator"
+        if (self.steps_alone or 0) > machine.clock.epoch_steps and not is_shuffled(self.batches):
+            self._taken = machine.position * self.accumulate % len(self.batches)  # type: ignore[arg-type]
+
+    def _check_unread_stream(self, start: object) -> None:
+        """Rejects a stream that is made in each epoch with the same `start`, if this epoch has left a rest."""
+        rest = list(itertools.islice(self._rest or (), 1))
+        self._rest = itertools.chain(rest, self._rest or ())
+        if not rest or self._pass != self._first_pass:
+            return
+        if start == self._loop.unread_stream:
+            raise ProgramError(
+                "run.loader gets a stream that begins with the same batch in each epoch, and the epochs end before it "
+                "does, so its last batches would never be used: call run.loader once, before run.epochs"
             )
+        self._loop.unread_stream = start
 
     def _next(self) -> Any:
         # The first pass may be at its end.
@@ -160,7 +173,7 @@ class Loader:
             if hasattr(part, "set_epoch"):
                 part.set_epoch(self._pass)  # type: ignore[union-attr]
         if not self._is_kept:
-            return iter(self.batches)
+            return itertools.islice(self.batches, self._taken, None)
         own = getattr(self.batches, "generator", None)
         random = self._loop.runtime.generators
         is_new = self._order is None

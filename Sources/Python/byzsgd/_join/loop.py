@@ -15,8 +15,11 @@ from torch.utils.data import RandomSampler, WeightedRandomSampler
 from .._data.names import classes_of, misnumbered
 from .._errors import ProgramError, log, warn
 from .._model import generators
-from .._model.network import Network
+from .._model.frozen import Fingerprint
+from .._model.network import Network, copies
+from .._model.outside import check_trained, tensors_outside
 from .._node.bridge import Bridge
+from .._node.labels import LabelExchange
 from .._node.messages import EvaluationRequest, GradientAnswer, GradientRequest, fields_of
 from .._node.metrics import mean_loss
 from .._worker.runtime import Runtime
@@ -43,8 +46,9 @@ class Loop:
         loaders: The results of `run.loader` whose positions are saved.
         global_model: The model of the last exchange.
         steps_alone: How many steps the script takes without a run, if its framework says so; otherwise None.
+        unread_stream: What identifies the last stream that was made in an epoch, and not read to its end.
         stays_at_site: Whether the site trains alone for comparison.
-        class_counts: The number of examples of each class, if the script adjusts its labels; otherwise None.
+        labels: For `run.adjust`.
     """
 
     def __init__(
@@ -61,14 +65,18 @@ class Loop:
         self.machine = LoopMachine(Clock(first.steps, epochs), run_step(first), saved)
         self.loaders: list[Any] = []
         self.steps_alone: int | None = None
+        self.unread_stream: object = None
         self.stays_at_site = first.stays_at_site
-        self.class_counts: list[int] | None = None
+        self.labels = LabelExchange()
         # The same number as it follows from the length of the first loader.
         self._steps_by_loader: int | None = None
         # The examples of the first loader in the latest epoch, which are the worker's weight in `fedavg`.
         self._training_examples: int | None = None
         # The start, stop and step of the epochs' numbers, for each loop that the script has begun.
         self._ranges: list[list[int]] = []
+        # The tensors outside of the model on which the loss has depended, such as those of a teacher.
+        self._outside: list[tuple[torch.Tensor, Fingerprint]] = []
+        self._worker = first.worker
         self._bridge = Bridge.open()
         self._requests = requests
         self._validate = validate
@@ -80,13 +88,12 @@ class Loop:
         trained = [tensor for tensor in network.trained.values() if tensor.requires_grad]
         self._hooks = [tensor.register_hook(lambda _: self.runtime.generators.begin_training()) for tensor in trained]
 
-    @property
-    def request(self) -> GradientRequest:
-        """The node's current request."""
-        return self._pending.request
-
     def keep(self, parts: Iterable[Any]) -> None:
         """As `Runtime.keep`, for parts that begin with the next loop."""
+        parts = list(parts)
+        optimizers = [part for part in parts if isinstance(part, torch.optim.Optimizer)]
+        tensors = [tensor for each in optimizers for group in each.param_groups for tensor in group["params"]]
+        check_trained(self.runtime.network.module, [tensor for tensor in tensors if tensor.requires_grad])
         self.runtime.keep(parts, self.machine.schedule_start)
         if self.runtime.progress is None:
             self.machine.reject_saved_state()
@@ -119,6 +126,7 @@ class Loop:
         hidden from them.
         """
         machine = self.machine
+        self._worker.remembers_shares = False
         epochs = machine.plan_phase(count)
         if self.runtime.progress and self.runtime.progress["epochs"] != machine.clock.epochs:
             self.runtime.reschedule("the script has another number of epochs than before")
@@ -164,7 +172,15 @@ class Loop:
         self.runtime.generators.begin_training()
         if self.machine.remaining_steps and not self.machine.has_loader:
             self.check_budget(epoch_steps=1)
+        if self.runtime.network.is_checked and not self._pending.losses:
+            self._watch_outside(loss)
         self._perform(self.machine.step(), loss)
+
+    def _watch_outside(self, loss: Any) -> None:
+        """Rejects tensors outside of the model that change, also if the script has not named their optimizer."""
+        module = self.runtime.network.module
+        check_trained(module, [tensor for tensor, known in self._outside if not known.fits(tensor)])
+        self._outside = [(tensor, Fingerprint(tensor)) for tensor in tensors_outside(module, loss) if tensor.numel()]
 
     def leave(self) -> None:
         """Tells the node that this worker takes no more steps, unless the run has ended."""
@@ -213,8 +229,14 @@ class Loop:
                 f"the loader's data set numbers its classes otherwise than the run: {wrong}. Number them by the list "
                 "that byzsgd.join gets, for example with target_transform="
             )
-        if own and not common and self._pending.request.worker.count > 1:
-            warn("each site's data set numbers its own classes: pass classes= to byzsgd.join to have them compared")
+        # The shares of one data set have the same classes.
+        worker = self._worker
+        is_shared = worker.count == 1 or worker.examples and worker.partition[0] != "own"
+        if own and not common and not is_shared:
+            raise ProgramError(
+                "the loader's data set numbers its own classes, so one number could mean another class at each site: "
+                "pass the list of all sites' classes to byzsgd.join, as in classes=['cat', 'dog']"
+            )
 
     # The node
 
@@ -223,8 +245,14 @@ class Loop:
             raise ProgramError(f"the fault {request.poison.kind} needs the examples, which only the script knows")
         self.runtime.begin(request)
         self.global_model: GlobalModel = GlobalModel(self.runtime.network, request.parameters)
+        self.labels.weights = request.class_weights
+        self.labels.offsets = request.logit_offsets
         if request.validates and self._validate:
-            return PendingAnswer(request, testing.validate(self.runtime.network, self._validate, request.worker.seed))
+            network = self.runtime.network
+            with network.using(copies(network.local)):
+                validation = testing.validate(network, self._validate, request.worker.seed)
+            network.load(request.parameters)
+            return PendingAnswer(request, validation)
         return PendingAnswer(request)
 
     def _send_change(self) -> None:
@@ -232,14 +260,18 @@ class Loop:
         self.runtime.write_change(pending.request)
         self.runtime.generators.check()
         self.runtime.network.check(pending.request)
+        self.labels.check_use()
         single_steps = None if self.machine.has_loader else self.machine.clock.epochs
+        alone = self.steps_alone or self._steps_by_loader or single_steps
+        # A loop over run.steps has taken its length from this request.
+        follows_run = pending.request.measures_length and alone == pending.request.steps
         answer = GradientAnswer(
             loss=mean_loss([float(loss) for loss in pending.losses if loss is not None]),
             validation=pending.validation,
             training_examples=self._training_examples,
-            class_counts=self.class_counts if pending.request.counts_classes else None,
+            class_counts=self.labels.counts if pending.request.counts_classes else None,
             resets=self.runtime.resets,
-            steps_alone=self.steps_alone or self._steps_by_loader or single_steps,
+            steps_alone=None if follows_run else alone,
         )
         self._bridge.answer_gradient(pending.request, answer)
         while self._hooks:

@@ -37,15 +37,12 @@ def validate(network: Network, function: Callable[[], Any] | None, seed: int) ->
 def evaluate(network: Network, test: Callable[[], Any] | None, seed: int) -> dict[str, Any]:
     """Calls a script's function that evaluates its module, and returns its results by name.
 
-    The training continues in the same mode, and with the same random numbers.
+    The training continues with the same state of the module, and with the same random numbers.
     """
-    modes = [(part, part.training) for part in network.module.modules()]
-    with generators.preserved():
+    with generators.preserved(), network.evaluating():
         result = generators.seeded(seed, test) if test else None
     if test and result is None:
         warn("the function that evaluates the model returns None: return the loss, (loss, accuracy) or a dictionary")
-    for part, mode in modes:
-        part.training = mode
     return by_name(result)
 
 
@@ -70,13 +67,18 @@ class ServerTest:
             return self._measure_and_find_copies(has_sample)
         for copy, original in self._copies or ():
             copy.load_state_dict(original.state_dict())
+            copy.eval()
         return self._call(has_sample)
 
     def _call(self, has_sample: bool) -> dict[str, Any]:
         try:
             return (validate if has_sample else measure)(self._network, self._test, self._seed)
         except NameError as error:
-            annotate(error, "Servers run the script only until byzsgd.join, so define what test= uses before that")
+            annotate(
+                error,
+                "Servers run the script only until byzsgd.join, so define what test= uses before that. It cannot use "
+                "the run that join returns: save files in the loop, or get the best model with byzsgd export --best",
+            )
             raise
 
     def _fingerprints(self) -> set[tuple[float, ...]]:

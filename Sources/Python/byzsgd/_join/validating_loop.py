@@ -56,4 +56,5 @@ class ValidatingLoop(Loop):
         # The function uses only a copy that the loop would have updated, such as a moving average.
         for module in stale:
             module.load_state_dict(network.module.state_dict())
+            module.eval()
         return testing.validate(network, self._function, self._request.worker.seed)

@@ -11,6 +11,11 @@ import torch
 if TYPE_CHECKING:
     from numpy.typing import NDArray
 
+# The label that PyTorch's losses ignore by default.
+IGNORED = -100
+# The maximum number of classes in a report that servers accept.
+MAX_CLASSES = 20_000
+
 
 def counts_of(labels: NDArray[Any], classes: int) -> list[int]:
     """The number of `labels` of each class. Other labels, such as one that the loss ignores, are left out."""

@@ -15,6 +15,7 @@ from .tensors import describe, each_tensor, is_batch_object, outline, tensors_in
 # The types of inputs for modules without 64-bit parameters. NumPy and pandas return 64-bit numbers, which other layers
 # do not accept.
 SINGLE = {torch.float64: torch.float32, torch.complex128: torch.complex64}
+WITHOUT_GRADIENTS = " to evaluate it, under torch.no_grad. If forward needs gradients, give it @torch.enable_grad()"
 
 
 class Arity(NamedTuple):
@@ -43,21 +44,6 @@ def with_targets(function: Callable[..., Any]) -> Callable[[Any, Any], Any]:
     if arity(function).required <= 2:
         return function
     return lambda output, target: function(output, *(target if isinstance(target, tuple) else [target]))
-
-
-def advice_on_target(error: Exception, output: Any, target: Any) -> str:
-    """A further sentence for an error of the loss; empty unless it follows from the form of the target."""
-    if isinstance(error, (TypeError, AttributeError)):
-        if isinstance(target, tuple):
-            return ". Several targets come as a tuple, unless the loss has a parameter for each"
-        if is_batch_object(target):
-            return ". The target is the whole batch, as in lambda output, batch: loss(output, batch.y)"
-    # PyTorch's losses report different shapes with these two types.
-    is_of_shapes = isinstance(error, (UserWarning, ValueError)) and torch.is_tensor(output) and torch.is_tensor(target)
-    if is_of_shapes and output.shape != target.shape and output.squeeze().shape == target.squeeze().shape:
-        sizes = ", ".join(map(str, output.shape[1:]))
-        return f". Give the targets the shape (n, {sizes})" if sizes else ". Give the targets the shape (n,)"
-    return ""
 
 
 class Caller:
@@ -117,7 +103,7 @@ class Caller:
                 return output
         first = next(iter(errors.values()))
         arguments = f"(**{outline(inputs)})" if isinstance(inputs, Mapping) else outline(inputs)
-        annotate(first, f"ByzSGD called model{arguments}")
+        annotate(first, f"ByzSGD called model{arguments}" + ("" if torch.is_grad_enabled() else WITHOUT_GRADIENTS))
         raise first
 
     def loss(self, output: Any, target: Any) -> torch.Tensor:
@@ -128,7 +114,8 @@ class Caller:
             annotate(
                 error,
                 f"ByzSGD called the loss with the model's output, {outline(output)}, and the target, {outline(target)}"
-                f", and expects the mean over the batch{advice_on_target(error, output, target)}",
+                ", and expects the mean over the batch. Documentation/reference/python-models.md#data-and-metrics says "
+                "how an example becomes these arguments",
             )
             raise
         if not isinstance(value, torch.Tensor) or value.numel() != 1:

@@ -10,7 +10,7 @@ import torch
 from torch.nn import functional
 from torch.overrides import TorchFunctionMode
 
-from .._errors import log, warn
+from .._errors import ProgramError, log, warn
 from .calls import with_targets
 from .classes import Classified
 from .tensors import differ, is_half, outline, real, tensors_in, widened
@@ -31,6 +31,9 @@ NUMBERS = {
 }
 # For each loss that compares answers of yes or no, the output above which the model says yes.
 THRESHOLDS: dict[Any, float] = {functional.binary_cross_entropy: 0.5, functional.binary_cross_entropy_with_logits: 0}
+
+# The argument `predict` of `byzsgd.train`.
+Predict = Callable[[Any, Any], tuple[torch.Tensor, torch.Tensor]]
 
 
 class LossCall(NamedTuple):
@@ -88,22 +91,18 @@ class Comparison(TorchFunctionMode):
         weights = options.get("weight")
         return counted.numel() if weights is None else float(weights[counted].sum())
 
-    def classified(self, output: Any, target: Any) -> Classified | None:
-        """The model's classes beside the targets; None if the model does not classify, or if that is unclear."""
-        if self.labelled(output, target):
-            return None
+    def predictions(self, output: Any, target: Any, predict: Predict | None) -> tuple[Classified | None, ...]:
+        """The model's classes beside the targets, and its answers if it has several labels. At most one is not None."""
+        if predict:
+            return declared(*predict(output, target))
+        if labelled := self.labelled(output, target):
+            return None, labelled
         # Beside other losses, one for yes or no is usually an auxiliary task.
         calls = [
             before_smoothing(call, target) for call in self.calls if call.function in CLASSES or len(self.calls) == 1
         ]
         found = [each for each in map(classified_by, calls) if each]
-        if found:
-            return found[0] if len(found) == 1 else None
-        classes = class_dimension(output, target)
-        if classes is None:
-            return None
-        counted = torch.ones_like(target, dtype=torch.bool)
-        return Classified(output.argmax(classes), target.long(), counted, output.shape[classes])
+        return found[0] if len(found) == 1 else None, None
 
     def labelled(self, output: Any, target: Any) -> Classified | None:
         """The answers of a model with several labels, of shape (examples, labels); None for any other model."""
@@ -162,18 +161,17 @@ def classified_by(call: LossCall) -> Classified | None:
     return Classified(output.argmax(classes), target.long(), target != options["ignore_index"], output.shape[classes])
 
 
-def class_dimension(output: Any, target: Any) -> int | None:
-    """The output's dimension for classes: the second or the last one.
-
-    None if the model does not classify, or if both are possible.
-    """
-    if not (isinstance(output, torch.Tensor) and isinstance(target, torch.Tensor)):
-        return None
-    if target.is_floating_point() or output.dim() != target.dim() + 1:
-        return None
-    shapes = {1: output.shape[:1] + output.shape[2:], output.dim() - 1: output.shape[:-1]}
-    found = [dimension for dimension, shape in shapes.items() if shape == target.shape]
-    return found[0] if len(found) == 1 and output.shape[found[0]] > 1 else None
+def declared(predictions: torch.Tensor, targets: torch.Tensor) -> tuple[Classified | None, ...]:
+    """The result of a program's `predict` as that of `Comparison.predictions`."""
+    if predictions.shape != targets.shape or predictions.is_floating_point():
+        raise ProgramError(
+            f"predict= returns {outline((predictions, targets))}, but must return the numbers of the predicted classes "
+            "and of the true ones, in equal shapes, as in lambda output, target: (output.argmax(1), target)"
+        )
+    classes = max(2, int(predictions.max()) + 1, int(targets.max()) + 1)
+    found = Classified(predictions.long(), targets.long(), targets >= 0, classes)
+    has_labels = predictions.dtype == torch.bool and targets.dim() == 2 and targets.shape[1] > 1
+    return (None, found) if has_labels else (found, None)
 
 
 class Evaluation:

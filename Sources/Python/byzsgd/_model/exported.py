@@ -22,7 +22,7 @@ from .frozen import are_close, bits, samples
 from .generators import seeded
 from .layout import Entry, Layout, as_module
 from .safetensors import Malformed
-from .tensors import real
+from .tensors import load_rounded, real
 
 VERSION = "2"
 
@@ -107,8 +107,11 @@ def load_unsent(layout: Layout, path: str) -> None:
 
 def assign(entry: Entry, value: torch.Tensor) -> None:
     target = real(entry.tensor.detach())
+    is_rounded = value.dtype == torch.float32 and target.dtype != torch.float32
+    if is_rounded and entry.role in (STATISTIC, COUNTER):
+        load_rounded(target, value)
     # PyTorch cannot write to a constant that was made with `expand`.
-    if not are_identical(target.cpu(), value):
+    elif not are_identical(target.cpu(), value):
         target.copy_(value)
 
 

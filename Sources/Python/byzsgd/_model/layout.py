@@ -14,7 +14,12 @@ from .._errors import NO_GRADIENTS, ProgramError, some
 from .._roles import COUNTER, FROZEN, LOCAL, STATISTIC, TRAINED, role_by_name
 from .frozen import Fingerprint
 from .selectors import selected
-from .tensors import describe, is_floating
+from .tensors import describe, is_floating, real
+
+# Advice for buffers that begin empty or infinite.
+OBSERVERS = (
+    "If a layer fills its buffers from data, as an observer of quantisation does, first run the model on a batch"
+)
 
 
 class Slot(NamedTuple):
@@ -161,7 +166,8 @@ class Layout:
                 + (
                     f"To send a frozen parameter, pass trained_later={self.patterns(parameters)} to byzsgd.join"
                     if parameters
-                    else "A buffer is sent if it starts with finite floating-point numbers, or has a single integer"
+                    else "A buffer is sent if it starts with finite floating-point numbers, or has a single integer. "
+                    + OBSERVERS
                 )
                 + f". To keep it at each site, pass local={self.patterns(changed)}"
             )
@@ -208,7 +214,8 @@ class Layout:
             if entry.tensor.shape != entry.shape:
                 raise ProgramError(
                     f"training changes the shape of {name} from {list(entry.shape)} to {list(entry.tensor.shape)}, but "
-                    f"all nodes must have the same: give it its final shape at the start, or pass local={[name]}"
+                    f"all nodes must have the same: give it its final shape at the start, or pass local={[name]}. "
+                    + OBSERVERS
                 )
 
     def check_additions(self, slots: list[Slot]) -> None:
@@ -225,10 +232,11 @@ class Layout:
         ]
         if added:
             raise ProgramError(
-                f"the model has the new tensors {some(added)}, which other nodes do not know: add layers before "
-                "byzsgd.join, or in the function that returns the model. If they are frozen at first, pass "
-                f"trained_later={self.patterns(added)}; if they stay at each site, local={self.patterns(added)}. "
-                "Register a cache with persistent=False"
+                f"the model has the new tensors {some(added)}, which other nodes do not know: add them before "
+                "byzsgd.join, or in the function that returns the model. To prune later, call prune.identity there. "
+                f"Once they exist from the start, trained_later={self.patterns(added)} permits parameters to be frozen "
+                f"at first, and local={self.patterns(added)} keeps them at each site. Register a cache with "
+                f"persistent=False. {OBSERVERS}"
             )
 
     def patterns(self, names: list[str]) -> list[str]:
@@ -285,7 +293,7 @@ def role_of(slot: Slot, is_trained_later: bool, is_persistent: bool) -> str | No
     # Keras has its statistics as frozen parameters.
     if slot.is_buffer or role_by_name(slot.key) == STATISTIC:
         if is_floating(tensor):
-            return STATISTIC if tensor.isfinite().all() else FROZEN
+            return STATISTIC if real(tensor).float().isfinite().all() else FROZEN
         if tensor.numel() == 1 and tensor.dtype != torch.bool:
             return COUNTER
     return FROZEN

@@ -16,14 +16,15 @@ from .._node.messages import GradientRequest, Poison
 from .._roles import COUNTER, FROZEN_PREFIX, LOCAL, LOCAL_PREFIX, STATISTIC, TRAINED
 from .calls import Caller
 from .classes import Classified, ClassMetrics
-from .evaluation import Comparison, Evaluation, Piece
+from .evaluation import Comparison, Evaluation, Piece, Predict
 from .examples import Examples
 from .exported import load_unsent
-from .frozen import are_close, samples
+from .frozen import samples
 from .generators import seeded
-from .layout import Entry, Layout, plain
+from .layout import OBSERVERS, Entry, Layout, plain
 from .loss_sample import LossSample
-from .modes import parts_kept_in_evaluation
+from .modes import evaluating, parts_kept_in_evaluation
+from .outside import check_loss
 from .poison import (
     differentiate_backdoor,
     differentiate_margin,
@@ -31,7 +32,7 @@ from .poison import (
     with_and_without_backdoor,
     with_backdoor,
 )
-from .tensors import differ, each_tensor, is_floating, real, tensors_in
+from .tensors import all_finite, differ, each_tensor, is_floating, load_rounded, real, tensors_in
 
 # A function that transforms the module's output before it is passed to the training loss.
 Adjustment = Callable[[torch.Tensor], torch.Tensor]
@@ -78,6 +79,12 @@ class Network:
                 raise ProgramError(f"{problem} and is not local: nodes would have nothing to train together")
             raise ProgramError(f"{problem}: if it is frozen, unfreeze the layers to train. {NO_GRADIENTS}")
         self.sent = self.layout.having(STATISTIC, COUNTER)
+        for name, tensor in tensors_of(self.layout.having(COUNTER)).items():
+            if float(tensor.float()) != int(tensor):
+                raise ProgramError(
+                    f"the buffer {name} has an integer that does not fit the 32-bit floats of a run: if it is a "
+                    f"constant, register it with persistent=False, and otherwise pass local={[name]}"
+                )
         self.kept = self.layout.having(LOCAL)
         self.initial_model = initial_model
         if initial_model:
@@ -88,6 +95,8 @@ class Network:
             **{LOCAL_PREFIX + name: torch.zeros(1) for name in self.layout.chosen_local},
         }
         self.caller = Caller(module, loss)
+        # Returns parameters, each with an optimizer's copy of it, which `load` moves along.
+        self.weight_copies: Callable[[], list[tuple[torch.Tensor, torch.Tensor]]] = list
         # The number of requests, for `is_checked`.
         self.checks = 0
         # The pending probe, set only between `begin_probe` and the first check.
@@ -120,19 +129,14 @@ class Network:
         """The number of elements of the trained and the local tensors."""
         return sum(tensor.numel() for tensor in (*self.trained.values(), *self.local.values()))
 
-    def compare_frozen(self, vector: Vector) -> None:
-        """Warns if the servers' frozen tensors differ from `initial_model`. An error would let them kill a worker."""
-        own = self.layout.fingerprints if self.initial_model else {}
-        if other := [name for name in own if not are_close(own[name].samples, vector.tensors[FROZEN_PREFIX + name])]:
-            warn(
-                f"this worker's frozen tensors {some(other)} differ from the run's: compare the files of initial_model"
-            )
-
     def start(self) -> tuple[dict[str, Any], dict[str, Any]]:
         """The initial parameters, and the initial statistics together with the entries that nodes only compare."""
-        # Copies, because training changes the originals.
+        # Copies, because training changes the originals. And PyTorch cannot resize a tensor that NumPy has seen.
         trained, others = (
-            {name: real(tensor.detach()).float().cpu().numpy().copy() for name, tensor in tensors.items()}
+            {
+                name: real(tensor.detach()).to("cpu", torch.float32, copy=True).numpy()
+                for name, tensor in tensors.items()
+            }
             for tensors in (self.trained, {**self.statistics, **self.compared})
         )
         return trained, others
@@ -143,8 +147,21 @@ class Network:
         Some modules, such as an embedding with `max_norm`, change their parameters in the forward pass.
         """
         with torch.no_grad():
-            for tensor, view in zip((*self.trained.values(), *self.statistics.values()), views(vector)):
+            weight_copies = [(tensor, copy, tensor.clone()) for tensor, copy in self.weight_copies()]
+            for tensor, view in zip(self.trained.values(), views(vector)):
                 real(tensor).copy_(view)
+            for tensor, view in zip(self.statistics.values(), views(vector)[len(self.trained) :]):
+                load_rounded(real(tensor), view)
+            for tensor, copy, previous in weight_copies:
+                copy += tensor.to(copy) - previous.to(copy)
+                if not all_finite(copy):
+                    copy.copy_(tensor)
+
+    def evaluating(self) -> contextlib.AbstractContextManager[None]:
+        """As `modes.evaluating`."""
+        return evaluating(
+            self.module, constants=[self.layout.entries[name].tensor for name in self.layout.fingerprints]
+        )
 
     def forget_gradients(self) -> None:
         for tensor in (*self.trained.values(), *self.local.values()):
@@ -223,6 +240,8 @@ class Network:
                 "the loss has no gradient for any parameter that is trained: look for detach, no_grad and argmax. If "
                 f"your code changes the parameters itself, {USE_JOIN}. {NO_GRADIENTS}"
             )
+        if not self.checks:
+            check_loss(self.module, value)
         try:
             value.backward()
         except RuntimeError as error:
@@ -244,30 +263,32 @@ class Network:
         seed: int,
         classes: ClassMetrics | None = None,
         sample: LossSample | None = None,
+        predict: Predict | None = None,
     ) -> dict[str, float]:
         """Evaluates the model on all examples.
 
         Returns the metrics by name. `batch` is the training batch size, which limits memory use. If `classes` is given,
-        it must be a new `ClassMetrics`, and its metrics are included. `sample` counts the examples.
+        it must be a new `ClassMetrics`, and its metrics are included. `sample` counts the examples. `predict` is as
+        for `byzsgd.train`.
         """
         batches = seeded(seed, examples.batches, batch, seed)
         evaluation = Evaluation(self.caller.loss, metrics)
-        with torch.no_grad():
+        with torch.no_grad(), self.evaluating():
             for rows in batches:
                 count, computed = examples.compute(rows, self.measured, has_finite_loss)
                 if not count:
                     continue
                 output, target, loss, comparison, used = computed
-                classified = comparison.classified(output, target)
+                classified, labelled = comparison.predictions(output, target, predict)
                 weight = comparison.weight(loss)
                 evaluation.add(output, target, loss, weight, classified, count)
                 if sample:
                     call = comparison.calls[0] if weight else None
-                    sample.add(count, classified, comparison.labelled(output, target), call)
+                    sample.add(count, classified, labelled, call)
                 if classes and classified:
                     classes.add(classified)
                     if classes.poison and classes.poison.kind == "backdoor":
-                        classes.add_triggered(classified, self.triggered(used, classes.poison))
+                        classes.add_triggered(classified, self.triggered(used, classes.poison, predict))
             if not evaluation.rows:
                 raise ProgramError(f"{examples.origin}: all {len(examples)} examples were skipped")
             found = evaluation.result(lambda: self.overlap(examples, batches))
@@ -293,10 +314,10 @@ class Network:
         self.module.eval()
         return *self.apply(batch), batch
 
-    def triggered(self, batch: Any, poison: Poison) -> Classified | None:
+    def triggered(self, batch: Any, poison: Poison, predict: Predict | None) -> Classified | None:
         """How the module classifies the batch if all examples have the backdoor."""
         output, target, _, comparison = self.apply(with_backdoor(batch, poison, self.backdoor, share=1), poison)
-        return comparison.classified(output, target)
+        return comparison.predictions(output, target, predict)[0]
 
     def predict(self, batch: Any) -> list[torch.Tensor] | None:
         """The module's floating-point outputs for a batch in evaluation mode; None if the evaluation fails."""
@@ -392,8 +413,8 @@ class Network:
         """Raises an error for state that is not sent to other nodes."""
         raise ProgramError(
             f"training changes {some(changed)} in the model, which is not sent to other nodes: servers would "
-            "evaluate and export a model without it. Use a parameter, or a buffer (self.register_buffer) of "
-            "floating-point numbers or with a single integer"
+            "evaluate and export a model without it. Use a parameter, or a buffer (self.register_buffer) that "
+            f"starts with finite floating-point numbers, or has a single integer. {OBSERVERS}"
         )
 
     def other_state(self) -> dict[str, str]:

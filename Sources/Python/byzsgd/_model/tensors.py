@@ -98,6 +98,15 @@ def real(tensor: torch.Tensor) -> torch.Tensor:
     return torch.view_as_real(tensor.resolve_conj()) if tensor.is_complex() else tensor
 
 
+def load_rounded(tensor: torch.Tensor, values: torch.Tensor) -> None:
+    """Copies 32-bit floats to a tensor of any type. An element stays as it is if it rounds to its new value."""
+    if tensor.dtype != torch.float32:
+        values = values.to(tensor.device)
+        converted = (values if tensor.is_floating_point() else values.round()).to(tensor)
+        values = torch.where(tensor.float() == values, tensor, converted)
+    tensor.copy_(values)
+
+
 def is_floating(tensor: torch.Tensor) -> bool:
     return tensor.is_floating_point() or tensor.is_complex()
 

@@ -14,9 +14,12 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import numpy as np
+
 from .._data.names import Names
 from .._data.shares import Worker
 from .._errors import FinalError, ProgramError, is_out_of_memory, warnings
+from .._roles import FROZEN_PREFIX
 from .arrays import Vector
 from .channel import Channel
 from .initial import InitialModel
@@ -68,9 +71,12 @@ class Bridge:
         os.dup2(nothing, 0)
         os.close(nothing)
         os.dup2(2, 1)
-        # Whole lines, even with PYTHONUNBUFFERED: the node and other programs write to the same file.
-        for stream in sys.stdout, sys.stderr:
-            stream.reconfigure(line_buffering=True, write_through=False)  # type: ignore[union-attr]
+        # The previous stream takes its descriptor for a file that it can seek in. The new one writes whole lines, even
+        # with PYTHONUNBUFFERED: the node and other programs write to the same file.
+        stream = sys.stdout
+        sys.stdout = os.fdopen(1, "w", buffering=1, encoding=stream.encoding, errors=stream.errors, closefd=False)
+        sys.__stdout__ = sys.stdout  # type: ignore[misc]
+        sys.stderr.reconfigure(line_buffering=True, write_through=False)  # type: ignore[union-attr]
         self.initial = InitialModel({})
         # By offset.
         self._vectors: dict[int | None, Vector] = {}
@@ -145,7 +151,8 @@ class Bridge:
         """Completes a request whose result is written."""
         if not request.is_final:
             self._check_share(request.worker)
-        fields = {**vars(answer), "examples": None if request.privacy else request.worker.examples}
+        dealt = {"examples": request.worker.examples, "shares": sorted(request.worker.shares)}
+        fields = {**vars(answer), **({} if request.privacy else dealt)}
         stated = {name: value for name, value in fields.items() if value}
         if answer.weight is not None:
             stated["weight"] = answer.weight
@@ -221,9 +228,11 @@ class Bridge:
         shapes = self.initial.shapes
         if not description.parameters or any(0 in shape for shape in shapes.values()):
             raise ProgramError("the model needs at least one tensor, and each tensor at least one element")
+        frozen = [array for name, array in description.statistics.items() if name.startswith(FROZEN_PREFIX)]
         fields = {
             "tensors": [[name, list(shapes[name])] for name in description.parameters],
             "statistics": [[name, list(shapes[name])] for name in description.statistics],
+            "frozen": [float(value) for array in frozen for value in np.ravel(array)],
             "loss": description.loss,
             "names": vars(description.names),
             "moves": description.has_own_optimizer,

@@ -194,6 +194,8 @@ class GradientAnswer:
     resets: int = 0
     # How many steps the script takes without a run.
     steps_alone: int | None = None
+    # After a dry run: checksums by name of what an app's server may have decided by its clients' metrics.
+    decisions: dict[str, int] | None = None
     # What a private worker has spent on the run, if that has changed.
     epsilon: float | None = None
     # In place of `epsilon`, if the ledger lacks the beginning of the run.

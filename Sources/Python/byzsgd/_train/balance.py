@@ -10,6 +10,7 @@ import torch
 from torch.utils.data import BatchSampler, RandomSampler, SequentialSampler
 
 from .._errors import ProgramError, warn
+from .._model.adjustment import IGNORED
 from .._model.examples import Examples
 from .._model.poison import attacked_class
 from .._model.tensors import describe
@@ -17,11 +18,6 @@ from .._node.messages import Poison
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
-
-# The label that PyTorch's losses ignore by default.
-IGNORED = -100
-# The number of examples that are in memory while their labels are read.
-CHUNK = 64
 
 
 class NoClasses(Exception):
@@ -122,8 +118,8 @@ def read_labels(examples: Examples, rows: NDArray[Any]) -> NDArray[Any]:
     """
     labels = np.full(len(rows), IGNORED)
     positions = np.argsort(rows)
-    # A program's own collate function may reorder its batch, for example by length.
-    size = len(rows) if examples.has_columns else 1 if examples.collate else CHUNK
+    # Single examples may be large or of unequal length, and a program's own collate function may reorder them.
+    size = len(rows) if examples.has_columns else 1
     for start in range(0, len(rows), max(1, size)):
         batch, used = examples.at(rows[start : start + size], replaces=False, column=target_of)
         if batch is not None:

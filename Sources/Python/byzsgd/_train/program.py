@@ -14,7 +14,7 @@ from .._model.calls import arity
 from .._model.layout import as_module
 from .._model.tensors import describe
 
-FUNCTIONS = "data", "test", "optimizer", "scheduler", "collate", "validate", "backdoor", "public"
+FUNCTIONS = "data", "test", "optimizer", "scheduler", "collate", "validate", "backdoor", "public", "predict"
 # The number of arguments that each function gets.
 CALLS = {
     "model": (0, "model(): pass a function such as lambda: Net(10)"),
@@ -24,6 +24,7 @@ CALLS = {
     "public": (1, "public(path)"),
     "optimizer": (1, "optimizer(parameters)"),
     "collate": (1, "collate(examples)"),
+    "predict": (2, "predict(output, target)"),
 }
 
 
@@ -44,6 +45,7 @@ class Program:
     local: Any
     names: Names
     public: Any
+    predict: Any
 
     def check(self) -> None:
         if isinstance(self.model, torch.nn.Module) or not callable(self.model):

@@ -8,10 +8,10 @@ import numpy as np
 import torch
 from torch import nn
 
-from .._model.adjustment import counts_of, draw_adjusted, with_offsets
+from .._model.adjustment import IGNORED, MAX_CLASSES, counts_of, draw_adjusted, with_offsets
 from .._model.examples import Examples
 from .._node.messages import GradientRequest
-from .balance import IGNORED, NoClasses, RowsByClass, own_sampler, read_labels
+from .balance import RowsByClass, own_sampler, read_labels
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -64,7 +64,7 @@ class SiteLabels:
         """The module's `output` as the loss should get it."""
         if isinstance(output, torch.Tensor) and output.dim():
             has_one_logit = output.numel() == len(output)
-            if self.is_binary == has_one_logit and output.dim() <= 2:
+            if self.is_binary == has_one_logit and output.dim() <= 2 and output.shape[1:].numel() <= MAX_CLASSES:
                 self.classes = 2 if self.is_binary else output.shape[1]
                 return with_offsets(output, offsets if offsets and len(offsets) == self.classes else None)
         self.has_classes = False
@@ -79,7 +79,8 @@ class SiteLabels:
         self.is_read[unread] = True
         try:
             self.labels[unread] = read_labels(self.examples, unread)
-        except NoClasses:
+        # The program's collate function may need whole batches. Training meets any real problem itself.
+        except Exception:
             self.labels[unread] = IGNORED
             self.has_classes = False
         labels = self.labels[rows]
@@ -90,7 +91,10 @@ class SiteLabels:
         if self.has_classes and self.classes and self.counted < len(self.sample):
             more = request.batch * request.local_steps
             self.counted = max(FIRST_SAMPLE, self.counted + more) if self.is_sampled else len(self.sample)
-            self.counts["class_counts"] = counts_of(self.at(self.sample[: self.counted]), self.classes)
+            counts = counts_of(self.at(self.sample[: self.counted]), self.classes)
+            # A class that a growing sample lacks may only be rare. Servers take a 0 to mean that the site has none.
+            least = int(self.counted < len(self.sample))
+            self.counts["class_counts"] = [max(least, count) for count in counts]
             if self.by_class and self.by_class.public:
                 self.counts["public_counts"] = counts_of(self.by_class.public.labels, self.classes)
         return self.counts if self.has_classes else {}

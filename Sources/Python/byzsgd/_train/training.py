@@ -123,7 +123,10 @@ class Training:
         network.load(request.parameters)
         classes = ClassMetrics(request.poison)
         sample = LossSample() if request.stays_at_site else None
-        values = network.measure(tested, self.program.metrics, request.batch, self.bridge.seed, classes, sample)
+        program = self.program
+        values = network.measure(
+            tested, program.metrics, request.batch, self.bridge.seed, classes, sample, program.predict
+        )
         return sample.added_to(measurement(**values)) if sample else measurement(**values)
 
     def work(self, request: GradientRequest) -> GradientAnswer:
@@ -238,7 +241,6 @@ class Training:
         # At a model of their choice, servers could ask about the examples by whether the checks fail.
         self.bridge.initial.write(request.result.flat)
         network.load(request.result)
-        network.compare_frozen(request.parameters)
         mechanism = Mechanism(network, examples, request)
         return WorkerState(Runtime(mechanism.model, request), examples, mechanism)
 
@@ -268,13 +270,20 @@ class Training:
         if held_out is None:
             return None
         if not held_out.is_screened:
-            with torch.no_grad():
+            with torch.no_grad(), network.evaluating():
                 held_out.screen(request.full_batch, network.measured, has_finite_loss)
             network.load(request.parameters)
         if not request.validates:
             return None
         sample = LossSample()
-        measured = network.measure(held_out, self.program.metrics, request.full_batch, self.bridge.seed, sample=sample)
+        measured = network.measure(
+            held_out,
+            self.program.metrics,
+            request.full_batch,
+            self.bridge.seed,
+            sample=sample,
+            predict=self.program.predict,
+        )
         network.load(request.parameters)
         return sample.added_to(measurement(**measured))
 
@@ -319,12 +328,12 @@ class Training:
         return self.networks[node]
 
     def check_local_tensors(self) -> None:
-        """Warns if the nodes of this process do not each have their own."""
+        """Raises an error unless the nodes of this process each have their own."""
         local = [id(tensor) for network in self.networks.values() for tensor in network.local.values()]
         if self.program.local and len(set(local)) < len(local):
-            warn(
-                "model() returns the same local layers at each call, so the nodes of this process share them, unlike "
-                "real sites: make the layers inside of that function"
+            raise ProgramError(
+                "model() returns the same local layers at each call, so the nodes of this process would share them, "
+                "unlike real sites: make the layers inside of that function"
             )
 
     def examples_of(self, node: Worker | Server, function: str, is_private: bool = False) -> Any:

@@ -80,6 +80,11 @@ class Part:
         self.is_optimizer = isinstance(value, torch.optim.Optimizer)
         inner = getattr(value, "optimizer" if self.is_optimizer else "scheduler", value)
         self.name = type(inner).__name__
+        if self.is_optimizer and any("train_mode" in group for group in value.param_groups):
+            raise ProgramError(
+                f"{self.name} trains with other weights than its eval() gives the model, as schedule-free optimizers "
+                "do, but servers get only the training weights: use one such as AdamW, with a schedule that decays to 0"
+            )
         self.scheduler = inner if not self.is_optimizer and counters(inner) else None
         groups = value.param_groups if self.is_optimizer else map(vars, counters(inner))
         self.settings = [numbers_in(group) for group in groups]
@@ -91,7 +96,7 @@ class Part:
         return [self.name, [[list(tensor.shape) for tensor in group["params"]] for group in groups]]
 
     def saved(self) -> dict[str, Any]:
-        states = [without_functions(each.state_dict()) for each in self._owners]
+        states = [without_functions(each.state_dict()) for each in self.owners]
         return {"kind": self.kind, "settings": self.settings, "states": states}
 
     def change_since(self, saved: dict[str, Any]) -> str | None:
@@ -106,9 +111,9 @@ class Part:
         """Loads a saved state. With `keeps_settings`, an optimizer gets only its moments, and a scheduler nothing."""
         if keeps_settings and self.scheduler:
             return
-        inner = self._owners[:-1]
+        inner = self.owners[:-1]
         shares = [each.param_groups is self.value.param_groups for each in inner]
-        for each, state in zip(self._owners, saved["states"]):
+        for each, state in zip(self.owners, saved["states"]):
             now = each.state_dict()
             is_partial = keeps_settings and self.is_optimizer
             each.load_state_dict({**now, "state": state["state"]} if is_partial else like(now, state))
@@ -119,11 +124,11 @@ class Part:
 
     def reset(self) -> None:
         """Lets an optimizer forget its moments."""
-        for each in self._owners if self.is_optimizer else ():
+        for each in self.owners if self.is_optimizer else ():
             each.state.clear()
 
     @property
-    def _owners(self) -> list[Any]:
+    def owners(self) -> list[Any]:
         """The optimizers that the part contains, as in sharpness-aware minimisation, and then the part."""
         if not self.is_optimizer:
             return [self.value]

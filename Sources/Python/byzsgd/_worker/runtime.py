@@ -14,6 +14,7 @@ from .._model.network import Network
 from .._node.messages import GradientRequest
 from .parts import Part, StateFiles
 from .schedule import Schedule
+from .weight_copies import WeightCopies
 
 # How often a process may reset the optimizer before it ends.
 MAX_RESETS = 20
@@ -37,7 +38,8 @@ class Runtime:
         # The parts of each call of `keep`.
         self._groups: list[list[Part]] = []
         self._length = [request.steps, request.full_local_steps]
-        network.compare_frozen(request.parameters)
+        self._weight_copies: list[WeightCopies] = []
+        network.weight_copies = lambda: [pair for copies in self._weight_copies for pair in copies.pairs()]
         # The further batches of an attack have no state that matters.
         self._files = StateFiles(None if request.draw else request.state, network.changing_elements)
         self._saves = not request.follows
@@ -83,6 +85,8 @@ class Runtime:
             self._restore(parts, schedules, self._saved["parts"][len(self._groups)])
         self._groups.append(parts)
         self.schedules += schedules.values()
+        self._weight_copies += [WeightCopies(each) for part in parts if part.is_optimizer for each in part.owners]
+        self._reset_weight_copies()
 
     def reschedule(self, reason: str) -> None:
         """Prefers the program's schedules to the saved ones, in the parts that are kept from now on."""
@@ -92,6 +96,8 @@ class Runtime:
     def write_change(self, request: GradientRequest) -> None:
         """Writes how far the optimizer has moved the model. If that is not finite, the optimizer is reset."""
         self.network.write(request.result, moved_from=request.parameters)
+        for copies in self._weight_copies if self.network.is_checked else ():
+            copies.find()
         # Unlike np.isfinite, this needs no array of the model's size.
         if math.isfinite(request.result.flat.min()) and math.isfinite(request.result.flat.max()):
             return
@@ -119,6 +125,7 @@ class Runtime:
             "local": {name: tensor.detach() for name, tensor in self.network.local.items()},
             # A script may have unfrozen layers in an epoch that it does not repeat.
             "unfrozen": [name for name, tensor in self.network.trained.items() if tensor.requires_grad],
+            "weight_copies": [list(copies.names) for copies in self._weight_copies],
             "length": self._length,
             "progress": progress,
         }
@@ -146,8 +153,16 @@ class Runtime:
         """Frees the saved state. With `restores_again`, it first undoes what the program has done to the parts."""
         for part, state in self._restored if restores_again else ():
             part.restore(state, keeps_settings=False)
+            self._reset_weight_copies()
         self._saved = None
         self._restored = []
+
+    def _reset_weight_copies(self) -> None:
+        """Saved copies are those of an earlier model."""
+        for copies, names in zip(self._weight_copies, self._saved.get("weight_copies", ()) if self._saved else ()):
+            copies.names = set(names)
+            for tensor, copy in copies.pairs():
+                copy.detach().copy_(tensor.detach())
 
     def _restore(self, parts: list[Part], schedules: dict[Part, Schedule], saved: Any) -> None:
         # All parts or none: a scheduler's state has the rates of its optimizer, and the reverse.

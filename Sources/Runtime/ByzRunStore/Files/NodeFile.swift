@@ -72,6 +72,9 @@ package struct NodeFile: Sendable {
   }
   /// The directory of the user's program on a worker, with the site's secret, its local layers and its optimizer.
   package static let programState = NodeFile(name: "program-state") { _ in 0 }
+  /// Checksums of the rows that a worker's program has taken from common data sets.
+  static let shares = NodeFile(name: "shares.json") { _ in maxShareBytes }
+  static let maxShareBytes = 1 << 16
   /// The working directory of a worker's Flower app or sealed program, with the files that it has written.
   package static let output = NodeFile(name: "output") { _ in 0 }
   /// The directory of the node's `RestartRecord`, in a run without signatures.
@@ -106,7 +109,8 @@ package struct NodeFile: Sendable {
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
     metrics, recent, log, events, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
-    commonStep, sharedStep, topology, terms, evidence, signatures, privateSummary, summary, lock, injection, links,
+    shares, commonStep, sharedStep, topology, terms, evidence, signatures, privateSummary, summary, lock, injection,
+    links,
     heartbeat,
     exitStatus,
   ]
@@ -152,7 +156,7 @@ extension NodeFile {
     func steps(of file: NodeFile) -> [Int] { known.filter { $0.file.name == file.name }.map(\.step).sorted() }
     let every = topology.settings.checkpointEvery
     let kept = [
-      // The oldest one may be the last that a quorum has.
+      // One of the oldest may be the last that a quorum has.
       checkpoint.name: Checkpoint.kept(of: steps(of: checkpoint), savedEvery: every, common: 0),
       best.name: Set(steps(of: best).suffix(topology.settings.keptBestModels)),
     ]

@@ -12,6 +12,9 @@ import Synchronization
 ///
 /// A worker keeps one model in the same way, by its own validations.
 ///
+/// The data may have changed between two processes. So a server measures its kept models again. A worker's script
+/// cannot, so it gives up its model if the final model of a shorter run gets another result than before.
+///
 /// Only `write` touches the disk, and it may run on another thread. A model that is displaced before is never written.
 package final class BestModels: Sendable {
   private struct Entry {
@@ -29,6 +32,13 @@ package final class BestModels: Sendable {
   private let directory: RunDirectory
   private let entries: Mutex<[Entry]>
   private let writing = Mutex(())
+  /// The last step that a server has measured on other data than today's.
+  private let lastOutdatedStep: Mutex<Int?>
+  /// The last validation of a worker's previous process; nil if results can differ on the same data.
+  private let previousValidation: Validation?
+
+  /// By how much a repeated measurement may differ on the same data, as a share of its value.
+  private static let tolerance = 1e-3
 
   /// Continues with the models that earlier processes of `node` have written.
   package init(of node: NodeID, in topology: Topology, directory: RunDirectory) {
@@ -42,6 +52,41 @@ package final class BestModels: Sendable {
       node.role == .server && !steps.isEmpty
       ? directory.costs(of: node, in: topology) : directory.notedCosts(in: file, of: node, in: topology)
     entries = Mutex(steps.map { Entry(step: $0, cost: costs[$0] ?? .infinity) })
+    lastOutdatedStep = Mutex(directory.lastOutdatedStep(of: node, in: topology))
+    let isRepeatable = node.role == .worker && !topology.hasLocalLayers && !topology.isFlowerApp
+    previousValidation = isRepeatable ? directory.lastValidation(of: node, in: topology) : nil
+  }
+
+  /// Measures the models of a server's earlier processes. If a result has changed, the new ones replace all earlier
+  /// measurements. Call it before `note`.
+  package func measureAgain(with evaluate: (Vector) -> Evaluation) {
+    let kept = entries.withLock { $0 }
+    let measured = kept.map { entry in
+      guard let model = try? directory.parameters(in: file, of: node, step: entry.step, in: topology),
+        let cost = cost(of: evaluate(model))
+      else { return entry }
+      return Entry(step: entry.step, cost: cost, model: model)
+    }
+    guard zip(kept, measured).contains(where: { Self.differ($0.cost, $1.cost) }) else { return }
+    lastOutdatedStep.withLock { $0 = directory.costs(of: node, in: topology).keys.max() }
+    entries.withLock { $0 = measured }
+  }
+
+  private func cost(of result: Evaluation) -> Double? {
+    topology.training.bestBy.cost(accuracy: result.accuracy, loss: result.loss, metrics: result.metrics)
+  }
+
+  /// Attackers can cause another model at the same step, so the model must be the one with which the worker has ended.
+  private func showsOtherData(_ cost: Double, of model: Vector, step: Int) -> Bool {
+    guard let last = previousValidation, last.step == step,
+      let previous = topology.training.bestBy.cost(accuracy: last.accuracy, loss: last.loss, metrics: last.metrics)
+    else { return false }
+    return Self.differ(previous, cost)
+      && (try? directory.parameters(in: .finalModel, of: node, step: step, in: topology)) == model
+  }
+
+  private static func differ(_ left: Double, _ right: Double) -> Bool {
+    abs(left - right) > tolerance * max(abs(left), abs(right))
   }
 
   /// Keeps `model` if it is among the best. Of equally good models, it keeps the later one.
@@ -50,9 +95,11 @@ package final class BestModels: Sendable {
     let maxCount = min(topology.settings.keptBestModels, node.role == .server ? .max : 1)
     // A server's step without a line in the metrics could not be ranked.
     guard maxCount > 0, step < training.steps, node.role == .worker || training.keepsEvaluation(of: step),
-      let cost = training.bestBy.cost(accuracy: result.accuracy, loss: result.loss, metrics: result.metrics)
+      let cost = cost(of: result)
     else { return }
+    let isOutdated = showsOtherData(cost, of: model, step: step)
     entries.withLock { entries in
+      if isOutdated { entries = [] }
       guard !entries.contains(where: { $0.step == step && $0.cost < cost }) else { return }
       let all = entries.filter { $0.step != step } + [Entry(step: step, cost: cost, model: model)]
       entries = Array(all.sorted { ($0.cost, $1.step) < ($1.cost, $0.step) }.prefix(maxCount))
@@ -72,6 +119,7 @@ package final class BestModels: Sendable {
         guard let model = entry.model else { continue }
         var metadata = directory.metadata(of: node, step: entry.step, in: topology)
         metadata[topology.training.bestBy.noteKey] = "\(entry.cost)"
+        metadata[RunDirectory.outdatedKey] = lastOutdatedStep.withLock { $0?.description }
         try Safetensors.write(
           [Safetensors.TensorGroup(vector: model, tensors: topology.model.tensors)],
           metadata: metadata,

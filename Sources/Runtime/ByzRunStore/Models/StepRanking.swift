@@ -90,7 +90,19 @@ extension RunDirectory {
       lastEvaluated = max(lastEvaluated, step)
       found[step] = topology.training.bestBy.cost(accuracy: accuracy, loss: loss, metrics: others)
     }
-    return found.merging(notedCosts(in: .best, of: server, in: topology)) { $1 }
+    let outdated = min(lastOutdatedStep(of: server, in: topology) ?? -1, topology.training.steps - 1)
+    return found.filter { $0.key > outdated }.merging(notedCosts(in: .best, of: server, in: topology)) { $1 }
+  }
+
+  /// The key under which the file of a best model has `lastOutdatedStep`.
+  static let outdatedKey = "other test data up to step"
+
+  /// The last step in the metrics of `server` that it has measured on other test data than its best models.
+  func lastOutdatedStep(of server: NodeID, in topology: Topology) -> Int? {
+    steps(of: .best, server, in: topology).compactMap { step in
+      (try? open(path(of: .best, server, step: step))).flatMap(Safetensors.metadata)?[Self.outdatedKey].flatMap(
+        Int.init)
+    }.max()
   }
 
   /// `BestMetric.cost` by step, as the files of the best models of `node` have it.

@@ -150,9 +150,10 @@ import Testing
     [
       "model={python: model.py, optimizer: own, loop: own, tensors: {w: [2]}, columns: [[age]], classes: [ill, well]}",
       "model.arguments=[a]", "model.last_arguments=[b]", "workers.nodes.0.arguments=[c]",
+      "model.frozen={seed: 1, samples: [0.5]}",
     ],
     [
-      "model={flower: app, run_config: {a: 1}, node_config: {b: 1}, roles: {w: trained}}",
+      "model={flower: app, run_config: {a: 1}, node_config: {b: 1}, roles: {w: trained}, metric_names: {loss: a}}",
       "workers.nodes.0.node_config={b: 2}", "training.examples_per_round=10",
     ],
     ["model={python: model.py, tensors: {w: [2]}}", "training.privacy={clip: 1, epsilon: 1}"],
