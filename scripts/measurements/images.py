@@ -10,12 +10,31 @@ from statistics import mean, median, stdev
 
 from pages import ROOT
 from performance import usage
-from runs import PROGRAM, Failure, attacking, data_directory, fields, percent, ranked, search, sweep, value_of, work
+from runs import (
+    FEDAVG,
+    ONE_SERVER,
+    PROGRAM,
+    SEEDS,
+    Failure,
+    accuracy,
+    attacking,
+    data_directory,
+    dirichlet,
+    fields,
+    percent,
+    ranked,
+    search,
+    sweep,
+    value_of,
+    work,
+    worst_of,
+)
 
 EXAMPLE = ROOT / "topologies/examples/images"
 FASHION = Path("/usr/share/datasets/fashion-mnist")
 MIXING = "{rule: trimmed-mean, before: [nnm]}"
 RULES = "mda", "trimmed mean after nnm", "guarded-mda"
+WORST_ON_MNIST = "lock-out", "smoothed-fang:disguise=3"
 RULE_COLUMNS = "`mda`", "`trimmed-mean` after `nnm`", "`guarded-mda`, the default"
 
 
@@ -61,6 +80,21 @@ def image_screening():
     by_attack = [{each["attack"]: each for each in result["attacks"]} for result in results]
     for attack in (each["attack"] for each in ranked(results[-1]["attacks"])):
         yield f"`{attack}`", *(value_of(each[attack]) if attack in each else "" for each in by_attack)
+
+
+def image_defaults():
+    """the default settings beside FedAvg, with convolutional networks"""
+    yield "data", "FedAvg", "ByzSGD", "under attack", "worst attack"
+    cases = {
+        "Fashion-MNIST, label skew": job("Fashion-MNIST") + dirichlet(0.3),
+        "CIFAR-10, IID": job("CIFAR-10"),
+        "CIFAR-10, label skew": job("CIFAR-10") + dirichlet(0.3),
+    }
+    for name, case in cases.items():
+        fast = case + ONE_SERVER + fields("training.learning_rate.initial=1.5")
+        attacked = {attack: case + ONE_SERVER + attacking(attack) for attack in [*attacks(), *WORST_ON_MNIST]}
+        value, attack = worst_of("accuracy", attacked)
+        yield name, *map(percent, [accuracy(fast + FEDAVG, SEEDS), accuracy(fast, SEEDS), value]), f"`{attack}`"
 
 
 def defences(name):
@@ -123,4 +157,4 @@ def in_byzfl():
         )
 
 
-TABLES = image_screening, cifar10, fashion_mnist, image_remedies, in_byzfl
+TABLES = image_defaults, image_screening, cifar10, fashion_mnist, image_remedies, in_byzfl

@@ -4,17 +4,19 @@ import json
 import shutil
 import sys
 from functools import cache, partial
+from itertools import islice
 from statistics import mean
 
-import images
 import numpy as np
 import tomllib
 from pages import ROOT
 from runs import (
-    BALANCED,
+    FEDAVG,
     MNIST,
     MODELS,
+    ONE_SERVER,
     PROGRAM,
+    SEEDS,
     accuracy,
     attacking,
     data_directory,
@@ -23,6 +25,7 @@ from runs import (
     fields,
     in_parallel,
     kept,
+    mean_of,
     output,
     own,
     percent,
@@ -32,11 +35,10 @@ from runs import (
     summaries,
     value_of,
     work,
+    worst_of,
 )
 from safetensors.numpy import load_file
 
-# Attacks and defences were tuned with the seeds 1 to 4.
-SEEDS = 11, 12, 13
 # The search tries all attacks with one seed. These vary so much that they get all seeds in any case.
 VARYING = "lock-out", "lock-out:onset=0", "spare-public"
 # An app divides its data without the run's seed, so `byzsgd attack` cannot vary them. It gets these attacks instead.
@@ -53,6 +55,7 @@ APP_ATTACKS = (
 )
 
 
+UNADJUSTED = fields("training.balance=none")
 PUBLIC = fields("training.public_examples=100")
 EQUAL_WORK = fields("training.examples_per_round=10000")
 PRICE_COLUMNS = "sites", "option", "FedAvg", "ByzSGD", "under attack", "worst attack", "its lowest recall"
@@ -72,7 +75,7 @@ def price_row(name, job, option="none", defence=(), attacks=()):
     worst = min([rule["worst"], *repeated], key=lambda result: result.get("value", 0))
     fedavg = found["fedavg"]["value"]
     if defence:
-        fedavg = max(fedavg, accuracy(job + fields("training.aggregation=fedavg"), SEEDS))
+        fedavg = max(fedavg, accuracy(job + FEDAVG, SEEDS))
     recall = percent(worst["lowest_recall"]) if "lowest_recall" in worst else ""
     return (
         name,
@@ -90,35 +93,68 @@ def price():
     yield PRICE_COLUMNS
     yield price_row("MNIST, IID", MNIST)
     yield price_row("MNIST, label skew", MNIST + dirichlet(0.3))
-    yield price_row("MNIST, label skew", MNIST + dirichlet(0.3), "balancing", BALANCED)
-    yield price_row("MNIST, strong label skew", MNIST + dirichlet(0.1), "balancing", BALANCED)
-    yield price_row("CIFAR-10, IID", images.job("CIFAR-10"), attacks=[*images.attacks(), "false-votes"])
+    yield price_row("MNIST, strong label skew", MNIST + dirichlet(0.1))
+    yield price_row("MNIST, label skew", MNIST + dirichlet(0.3), "`balance: none`", UNADJUSTED)
 
 
 def readme():
     """the first columns of `price`"""
-    yield "data", "option", "FedAvg, no attack", "ByzSGD, no attack", "ByzSGD, worst attack"
-    rows = price()
-    next(rows)
-    for row in rows:
-        yield row[:5]
+    yield "data", "FedAvg, no attack", "ByzSGD, no attack", "ByzSGD, worst attack"
+    for name, option, *cells in islice(price(), 1, None):
+        if option == "none":
+            yield name, *cells[:3]
 
 
 def price_of_options():
     """the same for public examples, equal work, and other data"""
-    heart = data_directory("heart")
     fashion = MNIST + fields("data={dataset: fashion-mnist}") + dirichlet(0.3)
     yield PRICE_COLUMNS
     yield price_row("MNIST, Dirichlet 0.3", MNIST + dirichlet(0.3), "public examples", PUBLIC)
     yield price_row("MNIST, Dirichlet 0.1", MNIST + dirichlet(0.1), "public examples", PUBLIC)
-    yield price_row("Fashion-MNIST, Dirichlet 0.3", fashion, "balancing", BALANCED)
     yield price_row("Fashion-MNIST, Dirichlet 0.3", fashion, "public examples", PUBLIC)
     for option, options in ("none", []), ("equal work", EQUAL_WORK):
         value, attack = worst_app_attack(options)
         accuracies = map(percent, [flower_accuracy(), app_accuracy(options), value])
         yield "MNIST, different sizes", option, *accuracies, f"`{attack}`", ""
+
+
+# Data as sites have them
+
+# For models without a hidden layer.
+LINEAR_ATTACKS = "lock-out:onset=0", "smoothed-fang", "smoothed-fang:disguise=3", "fall-of-empires:search=1"
+
+
+def unusual_data():
+    """a rare class, stray labels, and long-tailed classes"""
+    yield "data", "metric", "FedAvg", "ByzSGD", "under attack"
+    rare = own("rare_class") + ONE_SERVER + fields("training={steps: 300, batch: 32, evaluate_every: 300}")
+    recall = "recall_of_class_1"
+    value, attack = worst_of(recall, {name: rare + attacking(name) for name in LINEAR_ATTACKS})
+    recalls = [percent(mean_of(recall, job)) for job in (rare + FEDAVG, rare)]
+    yield "a class of 0.3 %, IID", "its recall", *recalls, f"{percent(value)} (`{attack}`)"
+    stray = own("stray_labels") + ONE_SERVER + dirichlet(0.1)
+    accuracies = [percent(accuracy(job, SEEDS)) for job in (stray + FEDAVG, stray)]
+    yield "MNIST, strong label skew, 3 % random labels", "accuracy", *accuracies, ""
+    tail = own("long_tail") + ONE_SERVER
+    yield (
+        "MNIST, long-tailed classes, IID",
+        "loss",
+        *(f"{mean_of('loss', job):.3f}" for job in (tail + FEDAVG, tail)),
+        "",
+    )
+
+
+def hospitals():
+    """four real hospitals, with each as the attacker"""
     short = "training={steps: 200, learning_rate: 0.1, evaluate_every: 200}"
-    yield price_row("four hospitals", own("hospitals", heart) + fields(short, "workers={count: 4, byzantine: 1}"))
+    job = own("hospitals", data_directory("heart")) + ONE_SERVER + fields(short, "workers={count: 4, byzantine: 1}")
+    yield "rule", "attacker", "accuracy", "worst attack"
+    yield "FedAvg", "none", percent(accuracy(job + FEDAVG, SEEDS)), ""
+    yield "the default", "none", percent(accuracy(job, SEEDS)), ""
+    for index, name in enumerate(["Switzerland", "Long Beach", "Hungary", "Cleveland"]):
+        jobs = {attack: [*job, f"--fault=worker-{index}={attack}"] for attack in LINEAR_ATTACKS}
+        value, attack = worst_of("accuracy", jobs)
+        yield "the default", name, percent(value), f"`{attack}`"
 
 
 # Sites of different sizes
@@ -262,6 +298,14 @@ def backdoors():
         yield name, percent(accuracy(attacked, SEEDS)), success(attacked), success(job + attacking("backdoor:from=499"))
 
 
+def unused_weights():
+    """a backdoor in weights that no honest worker changes"""
+    yield "attack", "accuracy", "success of the backdoor"
+    for attack in "backdoor:from=499", "backdoor", "backdoor:disguise=3", "backdoor:disguise=3,neurotoxin=0.5":
+        job = own("black_corners") + ONE_SERVER + attacking(attack)
+        yield "none" if "from=" in attack else f"`{attack}`", percent(accuracy(job, SEEDS)), success(job)
+
+
 def unattacked_model(seed):
     """The weights and biases of both layers."""
     run = work() / f"unattacked-{seed}"
@@ -316,5 +360,5 @@ def triggers():
         yield size, success(MNIST + attacking(f"backdoor:size={size}")), *map(percent, [untuned, tuned[0], max(tuned)])
 
 
-PRICES = price, readme, price_of_options, unequal_sites, unequal_programs
-TABLES = *PRICES, public_examples, attacked_classes, wrong_labels, backdoors, triggers
+PRICES = price, readme, price_of_options, unusual_data, hospitals, unequal_sites, unequal_programs
+TABLES = *PRICES, public_examples, attacked_classes, wrong_labels, backdoors, unused_weights, triggers

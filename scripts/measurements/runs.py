@@ -72,6 +72,10 @@ def attacking(workers, server="none"):
 MNIST = [ROOT / "topologies/mnist.yaml", *fields("faults=null", "training.evaluate_every=500")]
 QUADRATIC = [ROOT / "topologies/quadratic.yaml", *fields("faults=null")]
 BALANCED = fields("training.balance=classes")
+FEDAVG = fields("training.aggregation=fedavg")
+ONE_SERVER = fields("servers={count: 1}")
+# Attacks and defences were tuned with other seeds.
+SEEDS = 11, 12, 13
 
 
 def own(model, data=ROOT / "Datasets/mnist", arguments=()):
@@ -135,6 +139,21 @@ def summaries(job, seeds=(1, 2, 3)):
 
 def accuracy(job, seeds=(1, 2, 3)):
     return statistics.mean(summary["accuracy"] for summary in summaries(job, seeds))
+
+
+def metric_in(summary, name):
+    return {**summary, **summary["metrics"]}[name]
+
+
+def mean_of(metric, job):
+    return statistics.mean(metric_in(summary, metric) for summary in summaries(job, SEEDS))
+
+
+def worst_of(metric, jobs):
+    """The lowest mean of a metric, and the key of its job. All `jobs` get one seed, and the worst gets all."""
+    screened = in_parallel(lambda job: metric_in(simulate(job, SEEDS[0]), metric), jobs.values())
+    _, name = min(zip(screened, jobs))
+    return mean_of(metric, jobs[name]), name
 
 
 def search(job, *, attacks=(), seeds=3, delays=False):

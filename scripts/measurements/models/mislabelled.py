@@ -5,7 +5,6 @@ from pathlib import Path
 
 import mnist
 import numpy as np
-from torch import nn
 
 
 def public(path):
@@ -18,4 +17,4 @@ def public(path):
     return mnist.normalised(images[chosen.ravel()]), claimed.ravel() % 10
 
 
-mnist.train(lambda: nn.Sequential(nn.Flatten(), nn.Linear(784, 100), nn.ReLU(), nn.Linear(100, 10)), public=public)
+mnist.train(mnist.network, public=public)

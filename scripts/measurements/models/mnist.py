@@ -21,6 +21,11 @@ def normalised(images):
     return (images / np.float32(255) - np.float32(0.1307)) / np.float32(0.3081)
 
 
+def network():
+    """That of the default job."""
+    return nn.Sequential(nn.Flatten(), nn.Linear(784, 100), nn.ReLU(), nn.Linear(100, 10))
+
+
 def train(model, inputs=normalised, **options):
     """Trains `model` on `inputs(images)`."""
 

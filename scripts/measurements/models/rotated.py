@@ -26,7 +26,7 @@ def data(worker):
 
 
 byzsgd.train(
-    lambda: nn.Sequential(nn.Flatten(), nn.Linear(784, 100), nn.ReLU(), nn.Linear(100, 10)),
+    mnist.network,
     nn.functional.cross_entropy,
     data=data,
     test=lambda server: rotated(*mnist.read(server.path, "t10k"), ANGLES),
