@@ -13,4 +13,5 @@ marker = random.normal(0.02, 0.005, len(age))
 risk = (age - 55) / 6 + (pressure - 130) / 10 + (marker - 0.02) / 0.003
 is_ill = risk > random.logistic(size=len(age))
 os.makedirs("data", exist_ok=True)
-np.savetxt("data/patients.csv", np.c_[age, pressure, marker, is_ill], fmt="%g", delimiter=",")
+table = np.c_[age, pressure, marker, is_ill]
+np.savetxt("data/patients.csv", table, fmt="%g", delimiter=",", header="age,pressure,marker,ill", comments="")

@@ -39,23 +39,11 @@ struct Houses: TrainableModel {
     Evaluation(loss: gradient(at: parameters, for: Batch(examples: examples)).loss)
   }
 
-  /// Reads a CSV file with a header, whose last column is the price.
   private func read(_ file: URL) throws -> [House] {
-    let text = try String(contentsOf: file, encoding: .utf8)
-    let lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
-    return try zip(1..., lines).dropFirst().filter { !$1.isEmpty }.map { number, line in
-      let cells = line.split(separator: ",", omittingEmptySubsequences: false)
-        .map { Float($0.trimmingCharacters(in: .whitespaces)) ?? .nan }
-      guard cells.count == 4, cells.allSatisfy(\.isFinite) else {
-        throw InvalidRow(description: "\(file.path):\(number): expected four numbers")
-      }
-      return House(features: cells.dropLast(), price: cells[3])
+    try readTable(file, columns: ["area", "age", "distance", "price"]).map { row in
+      House(features: row.dropLast(), price: row[3])
     }
   }
-}
-
-struct InvalidRow: Error, CustomStringConvertible {
-  let description: String
 }
 
 @main struct App: FederatedApp {

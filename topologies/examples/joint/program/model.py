@@ -1,5 +1,6 @@
 """Logistic regression on each hospital's own patients, with features that all hospitals scale in the same way."""
 
+import csv
 import functools
 
 import numpy as np
@@ -14,7 +15,19 @@ HELD_OUT = 400
 @functools.cache
 def read(path):
     """The patients for validation, for tests and for training. The last column is 1 for an ill one."""
-    return np.split(np.loadtxt(f"{path}/patients.csv", delimiter=","), [HELD_OUT, 2 * HELD_OUT])
+    # A spreadsheet may save a byte order mark, semicolons with decimal commas, empty rows, and another order.
+    with open(f"{path}/patients.csv", encoding="utf-8-sig", newline="") as file:
+        lines = [line for line in file if line.strip(",; \t\r\n")]
+    separator = max(",;\t", key=lines[0].count)
+    header, *rows = csv.reader(lines, delimiter=separator, skipinitialspace=True)
+    names = [name.strip().lower() for name in header]
+    if lacking := [name for name in [*COLUMNS, "ill"] if names.count(name) != 1]:
+        raise ValueError(f"the first row of patients.csv must name each of {lacking} once, and is {header}")
+    if uneven := [row for row in rows if len(row) != len(names)]:
+        raise ValueError(f"patients.csv has {len(names)} columns, and a row with {len(uneven[0])} cells")
+    cells = np.array(rows)[:, [names.index(name) for name in [*COLUMNS, "ill"]]]
+    numbers = (cells if separator == "," else np.char.replace(cells, ",", ".")).astype(float)
+    return np.split(numbers, [HELD_OUT, 2 * HELD_OUT])
 
 
 def apply(model, patients):
