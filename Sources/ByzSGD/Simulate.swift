@@ -85,7 +85,7 @@ extension Topology {
     if let file = code().first {
       throw Failure(description: "\(file.field): Python code needs the command simulate of a FederatedApp")
     }
-    try requireSimulable(training.steps, of: "training.steps")
+    try requireSimulable(self, at: nil)
     return try described(by: named.computed(by: own).described(seed: seed))
   }
 }

@@ -24,11 +24,12 @@ extension Field {
       }
       read = specification(spelled: "\(CustomFunction.prefix):\(text)", as: example)
     case .mapping(let entries) where entries.count == 1:
-      read = specification(member(entries[0]), named: entries[0].key, parameter, soleParameter(entries[0].key))
+      read = specification(
+        member(entries[0]), named: entries[0].key, parameter, soleParameter(entries[0].key.lowercased()))
     default: return fail("must be one \(kind), such as \(name), \(example) or {\(name): {\(parameter): 10}}")
     }
     // After an error, some numbers are placeholders.
-    return problems.lines.count == previous ? read : nil
+    return problems.lines.count == previous ? read?.inLowerCase : nil
   }
 
   private func specification(
@@ -64,15 +65,22 @@ extension Field {
       let sides = assignment.split(separator: "=", omittingEmptySubsequences: false)
       guard sides.count == 2, let number = Field.decimal(String(sides[1])),
         values.updateValue(number, forKey: String(sides[0]).shown()) == nil
-      else { return fail("'\(String(assignment).shown())' is not PARAMETER=NUMBER, as in \(example)") }
+      else {
+        let advice = Field.decimal(String(assignment)) == nil ? "" : "; write a decimal point, not a comma"
+        return fail("'\(String(assignment).shown())' is not PARAMETER=NUMBER, as in \(example)\(advice)")
+      }
     }
     return Specification(name: isOwn ? name : name.shown(), parameters: values)
   }
 }
 
 extension Specification {
-  /// A copy in which the path of the Python file, if there is one, is absolute. Relative paths start at `directory`.
-  package func resolved(in directory: String) -> Specification { movingCode { absolutePath($0, in: directory) } }
+  /// The names in a user's function keep their case, and so do two parameters that differ in nothing else.
+  fileprivate var inLowerCase: Specification {
+    let lowered = Dictionary(parameters.map { ($0.lowercased(), $1) }) { first, _ in first }
+    guard !name.hasPrefix(CustomFunction.prefix), lowered.count == parameters.count else { return self }
+    return Specification(name: name.lowercased(), parameters: lowered)
+  }
 
   /// A copy in which the path of the Python file, if there is one, is replaced by `relocate(path)`.
   package func movingCode(_ relocate: (String) -> String) -> Specification {

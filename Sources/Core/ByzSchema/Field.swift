@@ -62,7 +62,9 @@ package struct Field {
   private func read<Value>(_ wanted: @autoclosure () -> String, _ parse: (Tree) -> Value?) -> Value? {
     guard let value else { return nil }
     if let parsed = parse(value) { return parsed }
-    return fail("must be \(wanted()), not \(value.shown)")
+    let hasSeparator = value.plainText?.wholeMatch(of: /-?[0-9]+(,[0-9]+(e-?[0-9]+)?|[. '][0-9]{3})+/) != nil
+    let advice = hasSeparator ? "; write a decimal point, not a comma, and nothing between thousands" : ""
+    return fail("must be \(wanted()), not \(value.shown)\(advice)")
   }
 }
 
@@ -71,7 +73,7 @@ package struct Field {
 extension Field {
   package func integer(in range: ClosedRange<Int>, defaultValue: Int) -> Int {
     let number = read("an integer from \(range.lowerBound) to \(range.upperBound)") { tree -> Int? in
-      guard let text = tree.plainText, let number = Int(text), range.contains(number) else { return nil }
+      guard let number = tree.plainText.flatMap(Field.integer), range.contains(number) else { return nil }
       return number
     }
     return number ?? defaultValue
@@ -87,10 +89,10 @@ extension Field {
 
   package func text() -> String? { read("a string", \.text) }
 
-  /// One of `options`, by name; nil if nothing is given, and after an error.
+  /// One of `options`, by name in any letter case; nil if nothing is given, and after an error.
   package func choice<Choice>(of options: [(name: String, choice: Choice)]) -> Choice? {
     guard let name = text() else { return nil }
-    if let option = options.first(where: { $0.name == name }) { return option.choice }
+    if let option = options.first(where: { $0.name == name.lowercased() }) { return option.choice }
     let names = options.map(\.name)
     let possible = names.count == 1 ? "only '\(names[0])' is available" : "must be \(names.listed(or: "or"))"
     return fail("\(possible), not '\(name.shown())'")
@@ -101,6 +103,15 @@ extension Field {
   }
 
   package func bool() -> Bool { choice(of: [("true", true), ("false", false)]) ?? false }
+
+  /// The integer that `text` spells, also as `1e3`, `1_000` or `1000.0`. But `1.000` may mean a thousand.
+  package static func integer(_ text: String) -> Int? {
+    if let number = Int(text) { return number }
+    if text.wholeMatch(of: /[0-9]{1,3}(_[0-9]{3})+/) != nil { return Int(text.replacing("_", with: "")) }
+    // Larger numbers would be rounded.
+    guard !text.hasSuffix(".000"), let number = decimal(text), abs(number) < 0x1p53 else { return nil }
+    return Int(exactly: number)
+  }
 
   /// The finite number that `text` spells in decimal. Returns zero for negative zero.
   package static func decimal(_ text: String) -> Double? {
@@ -155,19 +166,6 @@ extension [String] {
   }
 }
 
-// MARK: - Paths
-
-extension Field {
-  /// The absolute path; relative paths start at `directory`. Nil if none is given.
-  package func path(in directory: String) -> String? {
-    guard let path = text() else { return nil }
-    guard !path.isEmpty, !path.unicodeScalars.contains("\0") else {
-      return fail("must be a path, not '\(path.shown())'")
-    }
-    return absolutePath(path, in: directory)
-  }
-}
-
 // MARK: - Mappings and lists
 
 /// A mapping with known keys: the cases of `Key`, or strings.
@@ -183,6 +181,11 @@ package struct Section<Key> {
     isParentInvalid = field.value.map { $0.entries == nil } ?? field.isParentInvalid
     for entry in entries where !known.contains(entry.key) {
       let member = field.member(entry)
+      // Advice takes long to find, and only the first problems are shown.
+      guard field.problems.lines.count < TopologyError.maxShown else {
+        member.report("unknown key")
+        continue
+      }
       let advice =
         Vocabulary.field.advice(about: entry.key, at: member.path, among: known)
         ?? field.problems.misplacement(of: entry.key)

@@ -28,9 +28,11 @@ package struct TopologyError: Error, Hashable, Sendable {
 }
 
 extension TopologyError: CustomStringConvertible {
-  /// The first twenty problems, a line each, and the number of others.
+  static let maxShown = 20
+
+  /// The first problems, a line each, and the number of others.
   package var description: String {
-    let shown = problems.prefix(20)
+    let shown = problems.prefix(Self.maxShown)
     let more = problems.count - shown.count
     return (shown + (more > 0 ? ["and \(more) more problems"] : [])).joined(separator: "\n")
   }

@@ -16,6 +16,7 @@ import gc
 import importlib.util
 import json
 import os
+import pathlib
 import sys
 import traceback
 import types
@@ -40,7 +41,7 @@ def install(module: str) -> str:
     packaged = {"numpy": "python3-numpy", "torch": "python3-torch"}.get(module)
     if not packaged:
         # It may be the user's own module, and an attacker can publish a package with its name.
-        return f"move {module}.py and the file that imports it into a directory of their own, or install its package"
+        return f"install its package, or if {module}.py is yours, move it and the program into a directory of their own"
     pip = f"{sys.executable} -m pip install {module}"
     return f"apt-get install {packaged}, or {pip}" if sys.executable == "/usr/bin/python3" else pip
 
@@ -51,7 +52,7 @@ def advice_on_access(error: BaseException) -> str:
     is_system = any(isinstance(each, (OSError, ImportError)) for each in (error, error.__cause__, error.__context__))
     frames = traceback.extract_tb(error.__traceback__)
     is_variable = isinstance(error, KeyError) and frames[-1].filename in (os.__file__, "<frozen os>")
-    if "BYZSGD_IN_SANDBOX" in os.environ and (is_system or is_variable):
+    if "BYZSGD_IN_SANDBOX" in os.environ and (is_system or is_variable) and not is_missing_on_host(error):
         return (
             ". Its sandbox has no network, and only the working directory is writable. Grant files, such as a model "
             "that you have downloaded, with --allow-path PATH; see also --allow-variable NAME and --allow-network"
@@ -59,6 +60,18 @@ def advice_on_access(error: BaseException) -> str:
     if "BYZSGD_TRY" in os.environ and isinstance(error, FileNotFoundError):
         return "; if the file is in another directory, set worker.path with --data, or server.path with --test-data"
     return "; this environment variable is not set, and other hosts get only those in launch.environment" * is_variable
+
+
+def is_missing_on_host(error: BaseException) -> bool:
+    """Whether a sandboxed program lacks a file in a directory that it sees as the host has it."""
+    if not isinstance(error, FileNotFoundError):
+        return False
+    # NumPy names the file only in its message.
+    path = pathlib.Path(os.path.abspath(str(error.filename or str(error).removesuffix(" not found."))))
+    directory = next(parent for parent in path.parents if os.path.exists(parent))
+    # The sandbox has empty file systems of its own there.
+    empty = {os.stat(each).st_dev for each in ("/", "/tmp", os.environ["HOME"])}
+    return directory.is_relative_to(os.getcwd()) and os.getcwd() != "/" or directory.stat().st_dev not in empty
 
 
 @contextlib.contextmanager
@@ -77,16 +90,17 @@ def hidden_from_collector() -> Iterator[None]:
             gc.enable()
 
 
-class SeedTorch:
-    """Calls `seed` with PyTorch when the program imports it. Other programs need no PyTorch."""
+class AfterImport:
+    """Calls `prepare` with the package `name` when the program imports it. Other programs need no such package."""
 
-    def __init__(self, seed: Callable[[Any], object]) -> None:
-        self.seed = seed
+    def __init__(self, name: str, prepare: Callable[[Any], object]) -> None:
+        self.name = name
+        self.prepare = prepare
         self.is_searching = False
 
     def find_spec(self, name: str, path: Any, target: Any = None) -> ModuleSpec | None:
         """Called for each import, and by programs that only look whether a module exists."""
-        if name != "torch" or self.is_searching:
+        if name != self.name or self.is_searching:
             return None
         self.is_searching = True
         try:
@@ -96,12 +110,12 @@ class SeedTorch:
         if spec and spec.loader:
             execute = spec.loader.exec_module
 
-            def execute_and_seed(module: Any) -> None:
+            def execute_and_prepare(module: Any) -> None:
                 with hidden_from_collector():
                     execute(module)
-                self.seed(module)
+                self.prepare(module)
 
-            spec.loader.exec_module = execute_and_seed  # type: ignore[method-assign]
+            spec.loader.exec_module = execute_and_prepare  # type: ignore[method-assign]
         return spec
 
 
@@ -228,7 +242,10 @@ if __name__ == "__main__":
 
             functions.serve(bridge)
         secret.seed_generators(bridge.seed)
-        sys.meta_path.insert(0, SeedTorch(lambda torch: bridge.seed_torch(torch)))
+        sys.meta_path.insert(0, AfterImport("torch", lambda torch: bridge.seed_torch(torch)))
+        sys.meta_path.insert(
+            0, AfterImport("opacus", lambda _: importlib.import_module("byzsgd._node.noise").hide_noise())
+        )
         process.choose_gpu(os.environ)
         process.keep_freed_memory(os.environ)
         # Progress bars would fill the node's log.

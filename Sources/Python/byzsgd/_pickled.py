@@ -100,6 +100,8 @@ def prepare_directory(path: str) -> None:
         if os.path.islink(each):
             raise OSError(f"{each} is a link, but must be a directory: remove it")
         os.makedirs(each, exist_ok=True)
+    # A pickled function holds the data that it refers to.
+    os.chmod(directory, 0o700)
     # Python would import modules and read compiled code from here.
     for other in os.scandir(directory):
         if other.is_dir(follow_symlinks=False):

@@ -72,7 +72,7 @@ package struct KeyDirectory: Sendable {
         description: "other users can read the secret key \(path): run chmod 600, or better, make a new key")
     }
     let text = String(decoding: (try? descriptor.read(upTo: Self.maxFileBytes)) ?? [], as: UTF8.self)
-    return text.split(whereSeparator: \.isNewline).map(String.init)
+    return text.wordsByLine.filter { !$0.isEmpty }.map { $0.joined(separator: " ") }
   }
 
   /// Creates a secret key for the node `name`, and the directory if necessary.

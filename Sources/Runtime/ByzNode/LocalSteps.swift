@@ -66,6 +66,7 @@ struct LocalSteps: GradientSource {
     var validation: Evaluation?
     var warnings: [String] = []
     var epsilon: Double?
+    var ledgerEpsilon: Double?
     var trainingExamples: Int?
     var weight: Double?
     var shareChecksums: [Int] = []
@@ -75,6 +76,7 @@ struct LocalSteps: GradientSource {
         gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation)
       result.warnings = warnings
       result.epsilon = epsilon
+      result.ledgerEpsilon = ledgerEpsilon
       result.trainingExamples = trainingExamples
       result.weight = weight
       result.shareChecksums = shareChecksums
@@ -89,6 +91,7 @@ struct LocalSteps: GradientSource {
       validation = validation ?? sample.validation
       warnings += sample.warnings
       epsilon = sample.epsilon ?? epsilon
+      ledgerEpsilon = sample.ledgerEpsilon ?? ledgerEpsilon
       trainingExamples = sample.trainingExamples
       weight = sample.weight
       shareChecksums += sample.shareChecksums

@@ -1,4 +1,5 @@
 import ByzAggregation
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
 
@@ -6,7 +7,7 @@ import ByzPythonBridge
 package struct Footprint: Equatable, Sendable {
   /// The processes without a model, with Python and its libraries if they run a user's code.
   package var processes = 0.0
-  /// The tensors of a user's program: weights, and gradients on a worker; and the inputs of a rule in Python.
+  /// The weights of a user's program, and its gradients on a worker; the inputs of a rule in Python; a built-in batch.
   package var tensors = 0.0
   /// The state of a program's own optimizer, if that is Adam.
   package var optimizer = 0.0
@@ -67,9 +68,22 @@ extension Topology {
     countCheckpoints(of: role, in: &counts)
     var footprint = Footprint()
     for part in Footprint.parts { footprint[keyPath: part] = Double(vectorBytes) * counts[keyPath: part] }
+    if role == .worker { footprint.tensors += batchBytes }
     let runsPython = model.python != nil || (role == .server && CustomFunction(aggregation.rule) != nil)
     footprint.processes = Self.nodeBytes + (runsPython ? Self.pythonBytes : 0)
     return footprint
+  }
+
+  /// The inputs of a built-in network's batch. Those of a user's program are unknown.
+  private var batchBytes: Double {
+    (model as? NeuralNetwork).map { 4 * Double($0.inputs) * Double(training.batch) } ?? 0
+  }
+
+  /// About the least that a simulation needs. Its nodes share equal vectors, and keep none on a disk.
+  package var simulationBytes: Double {
+    // These counts are a little below the measured peaks of analytic problems.
+    let perWorker = 4 + 3 * min(1, training.optimizerVectors(at: .worker))
+    return Double(vectorBytes) * Double(perWorker * quorums.workers.count + 4 * quorums.servers.count + 4) + batchBytes
   }
 
   private static let nodeBytes = 40e6

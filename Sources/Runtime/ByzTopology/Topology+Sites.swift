@@ -16,6 +16,12 @@ extension Topology {
     throw Failure(description: "no node has the site or host '\(site?.shown() ?? "")'; there are: \(known)")
   }
 
+  /// The only site or host that is called `name` in any letter case; otherwise `name`.
+  package func site(typed name: String) -> String {
+    let matches = Set(sites.map(\.name) + quorums.nodeIDs.map(hostName)).filter { $0.lowercased() == name.lowercased() }
+    return matches.count == 1 ? matches.first ?? name : name
+  }
+
   /// The values of `--site` for the hosts of `some` nodes: `SITE`, or `SITE/HOST` if that site names several hosts.
   package func hostNames(of some: [NodeID]) -> [String] {
     sites.flatMap { site in

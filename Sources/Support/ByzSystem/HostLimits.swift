@@ -1,7 +1,7 @@
 import CProcess
 import Foundation
 
-/// What this process can use of its host: all of it, or what its control groups permit, as in a container.
+/// What this process can use of its host: all of it, or what its CPU affinity and control groups permit.
 package struct HostLimits: Sendable, Equatable {
   package var memoryBytes: Int
   /// A quota counts as whole processors, rounded up.
@@ -13,8 +13,15 @@ package struct HostLimits: Sendable, Equatable {
   }
 
   package static let current = HostLimits(
-    memoryBytes: Int(ProcessInfo.processInfo.physicalMemory), processors: ProcessInfo.processInfo.activeProcessorCount
+    memoryBytes: Int(ProcessInfo.processInfo.physicalMemory), processors: Int(byz_allowed_processors())
   ).limited(byGroups: text(of: "/proc/self/cgroup"), in: "/sys/fs/cgroup")
+
+  /// The memory that one process can get, also under `ulimit -v`.
+  package var processMemoryBytes: Int {
+    var limit = rlimit()
+    return getrlimit(Int32(RLIMIT_AS.rawValue), &limit) == 0
+      ? min(memoryBytes, Int(clamping: limit.rlim_cur)) : memoryBytes
+  }
 
   /// The lowest limits of the control groups of version 1 or 2, and of their ancestors.
   ///

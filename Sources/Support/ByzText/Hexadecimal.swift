@@ -1,5 +1,10 @@
 private let digits = Array("0123456789abcdef".utf8)
 
+extension String {
+  /// A hash as people type or paste it, without spaces and in lower case.
+  package var typedHash: String { filter { !$0.isWhitespace }.lowercased() }
+}
+
 extension [UInt8] {
   /// Nil unless `text` has two hexadecimal digits for each byte.
   package init?(hexadecimal text: some StringProtocol) {

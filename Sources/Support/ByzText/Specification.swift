@@ -64,6 +64,12 @@ public struct Parameter: Sendable {
 
   /// `defaultValue` as text.
   package var defaultText: String? { defaultValue?.parameterText }
+
+  /// `range` as text, such as `from 0 to 1`; nil if it has no bound.
+  package var rangeText: String? {
+    let bounds = [("from", range.lowerBound), ("to", range.upperBound)].filter { abs($1) < .greatestFiniteMagnitude }
+    return bounds.isEmpty ? nil : bounds.map { "\($0) \($1.parameterText)" }.joined(separator: " ")
+  }
 }
 
 extension [Parameter] {

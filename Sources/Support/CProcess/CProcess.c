@@ -10,6 +10,7 @@
 // Newer than libc's <netinet/tcp.h>, which lacks the byte counters.
 #include <linux/tcp.h>
 #include <netinet/in.h>
+#include <sched.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -82,6 +83,12 @@ ssize_t byz_receive_with_file(int socket, void *bytes, size_t count, int *file) 
 }
 
 void byz_print_to_standard_error(void) { stdout = stderr; }
+
+int byz_allowed_processors(void) {
+  cpu_set_t allowed;
+  // The call fails on a host with more processors than the set holds.
+  return sched_getaffinity(0, sizeof allowed, &allowed) == 0 ? CPU_COUNT(&allowed) : (int)sysconf(_SC_NPROCESSORS_ONLN);
+}
 
 int byz_is_in_memory(const char *path) {
   struct statfs status;

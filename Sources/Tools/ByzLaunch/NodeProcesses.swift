@@ -45,6 +45,8 @@ final class NodeProcesses {
   private var restarts: [NodeID: Restarts] = [:]
   /// The size of each node's metrics when its last process began.
   private var earlierBytes: [NodeID: Int] = [:]
+  /// The same for its log.
+  private var earlierLogBytes: [NodeID: Int] = [:]
   /// For how long the exit of a node is held back if a shutdown of the host may have caused it, in milliseconds.
   private let shutdownGrace: Int
   /// The exits that are held back. If this process is stopped meanwhile, their nodes count as stopped, too.
@@ -158,6 +160,7 @@ final class NodeProcesses {
     if let metrics = policy.metrics(of: node) { arguments += ["--metrics", "\(metrics)"] }
     arguments += code.flatMap { ["--code", $0] } + options
     earlierBytes[node] = directory.metricsBytes(of: node)
+    earlierLogBytes[node] = (try? directory.open(directory.log(of: node)))?.size
     events[node] = events[node] ?? directory.eventReader(of: node)
     events[node]?.read { _ in }
     heldExits[node] = nil
@@ -205,7 +208,10 @@ final class NodeProcesses {
   private func note(_ exit: NodeExit, of node: NodeID) {
     guard exit != known[node] else { return }
     known[node] = exit
-    if exit != .restarted { directory.record(StatusEvent(.exited, exit: exit), of: node) }
+    let line =
+      exit.isAbort
+      ? fatalLine(ofLog: directory.log(of: node), beneath: directory.path, from: earlierLogBytes[node] ?? 0) : nil
+    if exit != .restarted { directory.record(StatusEvent(.exited, error: line, exit: exit), of: node) }
     directory.write(exit, of: node)
   }
 

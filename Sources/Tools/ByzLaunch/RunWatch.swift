@@ -54,8 +54,8 @@ struct RunWatch {
   private let isOfSite: Bool
   /// The nodes that this launcher has started.
   private var nodes: [NodeID: Node]
-  /// The first node that ended for each reason.
-  private var reasons: [String: NodeID] = [:]
+  /// For each reason, the first node that ended for it, and the step at which that was last shown.
+  private var reasons: [String: (node: NodeID, step: Int)] = [:]
   private let started = MonotonicTime.now
   private var finalModel = FinalModel.missing
   /// When the run was completed, or so many nodes had ended that it cannot continue.
@@ -274,8 +274,10 @@ struct RunWatch {
     if directory.readAccount(of: node, in: topology).isDownOnPurpose { return nil }
     if let reason {
       // An error in a user's program ends all nodes, and is shown once.
-      if let first = reasons[reason] { return "\(node) \(nodeExit) at step \(step), as \(first) did" }
-      reasons[reason] = node
+      let earlier = reasons.updateValue((reasons[reason]?.node ?? node, step), forKey: reason)
+      if let earlier {
+        return earlier.step == step ? nil : "\(node) \(nodeExit) at step \(step), as \(earlier.node) did"
+      }
     }
     let log = directory.log(of: node)
     let lines = directory.lastLines(ofLogOf: node)

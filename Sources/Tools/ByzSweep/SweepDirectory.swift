@@ -41,6 +41,7 @@ package final class SweepDirectory {
       }
     }
     guard task == nil else { return }
+    if let reason = makePrivateDirectory(path) { throw failure(reason) }
     let isTaken: Bool
     do { isTaken = try FileLock(path: "\(path)/\(Self.lockName)").take() } catch {
       throw failure((error as? WriteFailure)?.reason ?? "\(error)")

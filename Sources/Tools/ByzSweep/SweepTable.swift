@@ -122,6 +122,9 @@ package struct SweepTable {
       switch character {
       case "±": "$\\pm$"
       case "\\": "\\textbackslash{}"
+      // The end of the previous row would take these as its arguments.
+      case "[", "*": "{\(character)}"
+      case "<", ">", "|": "$\(character)$"
       case "~", "^": "\\\(character){}"
       case "&", "%", "$", "#", "_", "{", "}": "\\\(character)"
       default: String(character)

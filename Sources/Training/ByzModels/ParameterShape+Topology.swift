@@ -4,10 +4,10 @@ import ByzText
 
 extension [ParameterShape] {
   /// More elements than fit into any host's memory.
-  private static let maxElements = 1e11
+  package static let maxElements = 1e11
 
   /// About the maximum length of a key in YAML. The run's topology contains the names.
-  private static let maxKeyLength = 1000
+  package static let maxKeyLength = 1000
 
   /// Why no model can have these tensors, as the end of a sentence; nil if one can.
   ///

@@ -277,6 +277,8 @@ package struct GradientSample: Sendable {
   package var warnings: [String] = []
   /// The privacy budget that the worker has spent on the run so far; nil if unchanged, and NaN if unknown.
   package var epsilon: Double?
+  /// What all runs in the site's ledger have spent; nil if `epsilon` is.
+  package var ledgerEpsilon: Double?
 
   /// A gradient with its loss.
   package init(

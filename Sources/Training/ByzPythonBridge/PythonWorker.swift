@@ -30,7 +30,7 @@ final class PythonWorker {
     let hasLeft: Bool?
     let validation: PythonEvaluator.Answer?
     let warnings: [String]?
-    let epsilon: Double?
+    let epsilon, ledgerEpsilon: Double?
     /// Whether the ledger lacks the beginning of the run, so that no `epsilon` can be stated.
     let isEpsilonUnknown: Bool?
 
@@ -38,7 +38,7 @@ final class PythonWorker {
       case loss, examples, shares, decisions, validation, resets, warnings, epsilon, weight
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
       case isEpsilonUnknown = "is_epsilon_unknown", trainingExamples = "training_examples"
-      case classCounts = "class_counts", publicCounts = "public_counts"
+      case classCounts = "class_counts", publicCounts = "public_counts", ledgerEpsilon = "ledger_epsilon"
     }
   }
 
@@ -139,6 +139,7 @@ final class PythonWorker {
           + "Documentation/reference/aggregation.md")
     }
     sample.epsilon = answer.isEpsilonUnknown == true ? Double.nan : answer.epsilon
+    sample.ledgerEpsilon = answer.ledgerEpsilon
     // The program may be restarted while its node runs on.
     if sample.epsilon != nil { run.privacy?.start = .resumed }
     if run.common != nil, model.hasOwnOptimizer, let previousStart, previousStart != model.program.starts {

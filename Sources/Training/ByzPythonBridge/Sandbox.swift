@@ -47,8 +47,9 @@ package struct Sandbox: Sendable {
   /// The beginnings of the names of GPUs in /dev.
   private static let devices = ["nvidia", "dri", "kfd", "dxg"]
   private static let usualVariables = [
-    "BYZSGD_NODE", "BYZSGD_REPRODUCIBLE", "BYZSGD_TERMINAL", "CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "LANG",
-    "LC_ALL", "LD_LIBRARY_PATH", "MKL_NUM_THREADS", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "TZ", "USER",
+    "BYZSGD_LOCAL_INDEX", "BYZSGD_NODE", "BYZSGD_REPRODUCIBLE", "BYZSGD_TERMINAL", "CUDA_VISIBLE_DEVICES",
+    "HIP_VISIBLE_DEVICES", "LANG", "LC_ALL", "LD_LIBRARY_PATH", "MKL_NUM_THREADS", "OMP_NUM_THREADS",
+    "OPENBLAS_NUM_THREADS", "TZ", "USER",
   ]
 
   /// - Parameters:

@@ -72,5 +72,7 @@ extension SignedStatement {
 extension Quorums {
   /// The fewest servers that are more than (n + f) / 2. Any two such sets have an honest server in common, which signs
   /// only one model in a generation.
-  package var certificateSize: Int { (servers.count + servers.byzantine) / 2 + 1 }
+  package var certificateSize: Int { Self.certificateSize(servers: servers.count, byzantine: servers.byzantine) }
+
+  package static func certificateSize(servers: Int, byzantine: Int) -> Int { (servers + byzantine) / 2 + 1 }
 }

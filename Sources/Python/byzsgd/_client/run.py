@@ -202,7 +202,10 @@ class Sweep:
         Args:
             frame: Whether to return a data frame of pandas, with a row for each dictionary.
         """
-        rows = csv.DictReader(io.StringIO(self._text("results.csv")))
+        lines = csv.reader(io.StringIO(self._text("results.csv")))
+        # An apostrophe keeps spreadsheets from taking a text for a formula.
+        cells = [[re.sub(r"^'(?=['\s]*[-=+@])", "", cell) for cell in line] for line in lines if line]
+        rows = [dict(zip(cells[0], line)) for line in cells[1:]]
         # Some of the hexadecimal names in the column `case` look like numbers.
         return listed(
             [{name: value if name == "case" else number(value) for name, value in row.items() if name} for row in rows],

@@ -14,7 +14,6 @@ from typing import Any
 import numpy as np
 from numpy.random.mtrand import get_bit_generator, set_bit_generator
 
-from .._errors import warn
 from .._node.bridge import Bridge
 from .._node.secret import expanded
 
@@ -53,13 +52,6 @@ class ClientGenerators:
             self._seed_numpy()
         if "torch" in sys.modules and not self._has_seeded_torch:
             self._seed_torch(sys.modules["torch"])
-
-    def check(self) -> None:
-        if "opacus" in sys.modules and self._has_seeded_torch:
-            warn(
-                "the client seeds PyTorch, so a server that knows the seed can subtract the noise of Opacus, and see "
-                "the examples: remove the seed, or give Opacus a noise_generator with a secret one"
-            )
 
     @property
     def _has_seeded_torch(self) -> bool:

@@ -188,7 +188,6 @@ class Service:
             self._generators.begin_training(call.key)
         with loss_observer() if kind == "evaluate" else contextlib.nullcontext() as observer:
             reply = client(call.message, call.context)
-        self._generators.check()
         if not isinstance(reply, Message):
             raise ProgramError(f"the ClientApp must return a Message, not {type(reply).__name__}")
         if error := error_in(reply):

@@ -258,7 +258,6 @@ class Loop:
     def _send_change(self) -> None:
         pending = self._pending
         self.runtime.write_change(pending.request)
-        self.runtime.generators.check()
         self.runtime.network.check(pending.request)
         self.labels.check_use()
         single_steps = None if self.machine.has_loader else self.machine.clock.epochs

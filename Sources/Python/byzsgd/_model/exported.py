@@ -144,6 +144,8 @@ def checked(path: str | os.PathLike[str], tensors: dict[str, torch.Tensor], meta
         raise invalid("seed")
     # Only `byzsgd verify` has the keys to check it.
     metadata.pop("certificate", None)
+    if metadata.pop("format", "pt") != "pt":
+        raise invalid("format")
     common = set(take("common", metadata, are_distinct_texts))
     added = set(take("added", metadata, are_distinct_texts))
     take("classes", metadata, are_distinct_texts)

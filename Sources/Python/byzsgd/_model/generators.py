@@ -5,14 +5,13 @@ from __future__ import annotations
 import contextlib
 import random
 import secrets
-import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import numpy as np
 import torch
 
-from .._errors import ProgramError, warn
+from .._errors import ProgramError
 from .._node.messages import GradientRequest
 from .._node.secret import expanded, fill_generators, seed_generators
 from .._versions import SUPPORTED
@@ -53,22 +52,24 @@ def fill_all(key: object) -> None:
     fill_torch(key)
 
 
-def fill_torch(key: object) -> None:
+def fill_torch(key: object, generator: torch.Generator = torch.default_generator) -> None:
     # The generators of GPUs have no more state than these 64 bits.
     seed = int(expanded((key, "seed"), 2).view(np.uint64)[0])
-    seed_torch(seed)
+    (seed_torch if generator is torch.default_generator else generator.manual_seed)(seed)
+    if generator.device.type != "cpu":
+        return
     # PyTorch has no public way to set the words, and does not document its state. They are found by their values,
     # which follow from the seed by the published algorithm.
     twister = np.random.RandomState(seed % 2**32).get_state(legacy=False)
     seeded_words = twister["state"]["key"].astype(np.uint64).tobytes()
     secret_words = expanded((key, "torch"), TWISTER_WORDS).astype(np.uint64).tobytes()
-    state = bytearray(torch.get_rng_state().numpy())
+    state = bytearray(generator.get_state().numpy())
     if state.count(seeded_words) != 1:
         raise ProgramError(
             f"the generator of PyTorch {torch.__version__} has an unknown state, so other nodes could repeat this "
             f"site's random numbers: pip install '{SUPPORTED['torch'].requirement('torch')}'"
         )
-    torch.set_rng_state(torch.frombuffer(state.replace(seeded_words, secret_words), dtype=torch.uint8))
+    generator.set_state(torch.frombuffer(state.replace(seeded_words, secret_words), dtype=torch.uint8))
 
 
 def snapshot() -> list[Any]:
@@ -118,8 +119,8 @@ class Generators:
             self._fill(self.key)
 
     def begin_training(self) -> None:
-        """Call it before anything is drawn for a step. Only the first call changes the generators."""
-        if not self.is_reproducible and not self._is_training and not self._has_own_seed:
+        """Call it before anything is drawn for a step. It undoes a seed that the script has set, which all can read."""
+        if not self.is_reproducible and (not self._is_training or self._has_own_seed):
             self._fill(secrets.randbits(256))
         self._is_training = True
 
@@ -130,12 +131,6 @@ class Generators:
         elif self._has_own_seed or self._seed is None:
             # Making a model or loading data sets the run's seed.
             self._fill(secrets.randbits(256))
-
-    def check(self) -> None:
-        """Warns if other nodes may be able to subtract the noise of differential privacy."""
-        if "opacus" in sys.modules and (self.is_reproducible or self._has_own_seed):
-            reason = "the run is reproducible" if self.is_reproducible else "the script sets a seed after byzsgd.join"
-            warn(f"{reason}, so a server that knows the seed can subtract the noise of Opacus, and see the examples")
 
     @property
     def _has_own_seed(self) -> bool:

@@ -200,6 +200,8 @@ class GradientAnswer:
     epsilon: float | None = None
     # In place of `epsilon`, if the ledger lacks the beginning of the run.
     is_epsilon_unknown: bool = False
+    # With either of these: what all runs in the ledger have spent. Only the site learns it.
+    ledger_epsilon: float | None = None
     # If the worker can adjust its labels: its own examples or a sample of them, and the public ones, by class.
     class_counts: list[int] | None = None
     public_counts: list[int] | None = None

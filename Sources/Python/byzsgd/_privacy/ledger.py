@@ -291,6 +291,8 @@ class Account:
         with self.ledger.locked():
             # What the run has spent.
             self.epsilon = accounting.epsilon(self.ledger.costs.get(key, accounting.NOTHING), self.delta)
+            # What all runs and workers of the ledger have spent.
+            self.total = self.ledger.spent()
             last = self.ledger.accounts.get(key)
             is_continued = last and (last.rate, last.noise, last.planned) == (rate, self.noise, planned)
             remaining = max(1, planned - position)
@@ -354,5 +356,6 @@ class Account:
             self._paid = count
             self.unusable = 0
             self.epsilon = accounting.epsilon(self.ledger.costs[charge.account], self.delta)
+            self.total = self.ledger.spent()
         self._paid -= 1
         return True

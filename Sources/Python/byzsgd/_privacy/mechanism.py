@@ -2,7 +2,7 @@
 
 Why one example more or less changes nothing but a noisy sum, and that by at most the norm `clip`:
 
-1. The rate of sampling and the noise follow from a number that the site has declared (`plan.py`).
+1. The rate of sampling and the noise follow from a declared or a rounded number of examples (`plan.py`).
 2. Each example's gradient is computed alone (`per_example.py`), and leaves no trace in the module (`isolation.py`).
 3. Each gradient is clipped. One that fails or is not finite counts as 0, and never removes another (`ClippedSum`).
 4. Only the noisy sum reaches the copies of the parameters, from which the worker makes its message (`message.py`).
@@ -29,7 +29,7 @@ from .._node.messages import GradientAnswer, GradientRequest, Poison
 from . import checks
 from .isolation import ModuleState
 from .message import ShieldedModel
-from .plan import NoisePlan, declared_examples
+from .plan import NoisePlan
 from .resuming import open_account
 from .site import has_terminal, warn_site
 
@@ -172,7 +172,7 @@ class Mechanism:
         self.model = ShieldedModel(network)
         self.network = network
         self.examples = examples
-        self.plan = NoisePlan(request, declared_examples(request.privacy) or len(examples))
+        self.plan = NoisePlan(request, len(examples))
         # Like PyTorch's losses, its distributions must not raise an exception for NaN. And tiny numbers are slow.
         torch.distributions.Distribution.set_default_validate_args(False)
         torch.set_flush_denormal(True)
@@ -193,7 +193,7 @@ class Mechanism:
 
     def _note_on_data(self) -> str:
         notes = []
-        if not math.isclose(len(self.examples), self.plan.examples, rel_tol=0.1):
+        if self.account.ledger.limit and not math.isclose(len(self.examples), self.plan.examples, rel_tol=0.1):
             notes.append(f"the site had {len(self.examples)} examples, and has declared {self.plan.examples}")
         if absent := self.examples.alignment.absent_columns:
             notes.append(f"the data lacked the columns {some(absent)}, which counted as 0")
@@ -250,6 +250,8 @@ class Mechanism:
         """What the node learns beside the message: what the worker has spent on the run, if that has changed."""
         is_new = self.account.epsilon != self._reported_epsilon
         self._reported_epsilon = self.account.epsilon
+        total = self.account.total if is_new else None
         if self.account.is_partial:
-            return GradientAnswer(loss=None, resets=resets, is_epsilon_unknown=is_new)
-        return GradientAnswer(loss=None, resets=resets, epsilon=self.account.epsilon if is_new else None)
+            return GradientAnswer(loss=None, resets=resets, is_epsilon_unknown=is_new, ledger_epsilon=total)
+        epsilon = self.account.epsilon if is_new else None
+        return GradientAnswer(loss=None, resets=resets, epsilon=epsilon, ledger_epsilon=total)

@@ -14,6 +14,15 @@ from .ledger import Ledger
 # has about 0.15.
 MAX_NOISE_RATIO = 0.5
 
+# Times a power of ten, these are the numbers of examples that a site's noise can reveal.
+ROUND_NUMBERS = (10, 12, 15, 20, 25, 30, 40, 50, 60, 80, 100)
+
+
+def rounded(examples: int) -> int:
+    """The nearest round number, at least 10. Above that, it differs from `examples` by less than 16 %."""
+    scale: int = 10 ** max(0, len(str(examples)) - 2)
+    return scale * min(ROUND_NUMBERS, key=lambda number: abs(math.log(scale * number / max(1, examples))))
+
 
 def declared_examples(privacy: dict[str, Any]) -> int | None:
     """The number of examples that the site has declared with its limit; None without a limit."""
@@ -25,6 +34,7 @@ class NoisePlan:
     """What follows from a topology and a site's number of examples.
 
     Attributes:
+        examples: The number that the site has declared, or else its true one, rounded.
         rate: The probability with which each example is drawn.
         batch: What the noisy sum is divided by. The number that was drawn would depend on the examples.
         noise: The standard deviation of the noise, divided by `clip`.
@@ -32,11 +42,11 @@ class NoisePlan:
 
     def __init__(self, request: GradientRequest | SurveyRequest, examples: int) -> None:
         settings = request.privacy["settings"]
-        self.examples = examples
+        self.examples = declared_examples(request.privacy) or rounded(examples)
         self.steps = request.steps
         self.clip = settings["clip"]
-        self.batch = min(request.full_batch, examples)
-        self.rate = self.batch / examples
+        self.batch = min(request.full_batch, self.examples)
+        self.rate = self.batch / self.examples
         self.noise = accounting.planned_noise(settings, self.rate, self.steps)
 
     def noise_ratio(self, dimension: int) -> float:
@@ -47,8 +57,8 @@ class NoisePlan:
         ratio = self.noise_ratio(dimension)
         if ratio > MAX_NOISE_RATIO:
             warn(
-                f"with {self.examples} examples, worker-{worker} adds {ratio / MAX_NOISE_RATIO:.1f} times more noise "
-                f"than {dimension} parameters usually bear, so it may spoil the model: train without this site, or "
-                "with fewer parameters, a higher epsilon or larger batches",
+                f"with about {self.examples} examples, worker-{worker} adds {ratio / MAX_NOISE_RATIO:.1f} times more "
+                f"noise than {dimension} parameters usually bear, so it may spoil the model: train without this site, "
+                "or with fewer parameters, a higher epsilon or larger batches",
                 prints,
             )

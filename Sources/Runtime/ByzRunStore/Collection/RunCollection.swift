@@ -128,7 +128,7 @@ package final class RunCollection {
     let audience: NodeFile.Audience = source.site == nil ? .owner : .partners
     let known = NodeFile.kept(of: files.names, in: topology)
     var isWhole = true
-    for (name, file) in known where file.audience >= audience {
+    for (name, file) in known where file.audience(at: node.role) >= audience {
       do {
         try files.file(name).copy(atMost: file.limit(in: topology), to: "\(directory.nodeDirectory(of: node))/\(name)")
       } catch {

@@ -77,7 +77,7 @@ package struct NodeAccount: Sendable {
     case .writeFailed: break
     case .writeSucceeded: writeFailures.closeLast(at: time)
     case .ended: noteEnd(event)
-    case .exited: if let exit = event.nodeExit { note(exit, at: time) }
+    case .exited: if let exit = event.nodeExit { note(exit, error: event.error, at: time) }
     // A launcher may report a short injected pause after its end.
     case .paused: if state != .paused, time > injectedPauseEnd + Self.signalSeconds { enter(.paused, at: time) }
     case .continued: endPause(at: time)
@@ -139,7 +139,7 @@ package struct NodeAccount: Sendable {
     }
   }
 
-  private mutating func note(_ exit: NodeExit, at time: Double) {
+  private mutating func note(_ exit: NodeExit, error: String?, at time: Double) {
     switch exit {
     case .ended(.exited(ExitStatus.completed)):
       if state != .finished { enter(.finished, at: time) }
@@ -149,6 +149,7 @@ package struct NodeAccount: Sendable {
       update(.down, at: time) {
         $0.state = exit.isReturning ? .restarting : .down
         $0.exit = reason.description
+        $0.error = error ?? $0.error
       }
     case .stopped:
       if state?.hasEnded != true { enter(.stopped, at: time) }

@@ -33,7 +33,7 @@ package struct StatusEvent: Codable, Equatable, Sendable {
 
     // From other processes:
 
-    /// Its process has ended as `exit` says.
+    /// Its process has ended as `exit` says. If it has aborted, `error` is its fatal line.
     case exited
     /// A signal has paused its process, or has continued it.
     case paused, continued

@@ -1,4 +1,5 @@
 import ByzSystem
+import Glibc
 
 /// How a node's process ended, according to the process that watches it.
 package enum NodeExit: Hashable {
@@ -19,6 +20,13 @@ package enum NodeExit: Hashable {
 
 extension NodeExit {
   package var isReturning: Bool { if case .returning = self { true } else { false } }
+
+  /// Whether the process has ended itself with a signal.
+  package var isAbort: Bool {
+    [SIGABRT, SIGILL, SIGTRAP, SIGSEGV, SIGBUS].contains {
+      [.ended(.signalled($0)), .returning(.signalled($0))].contains(self)
+    }
+  }
 
   package var isFinal: Bool { !isReturning && self != .restarted }
 }

@@ -25,6 +25,9 @@ package struct NodeFile: Sendable {
   package private(set) var audience = Audience.host
   private let maxBytes: @Sendable (Topology) -> Int
 
+  /// Who may get this file of a node with `role`. A worker's checkpoint has its momentum, which can reveal examples.
+  package func audience(at role: Role) -> Audience { role == .worker && isLarge ? min(audience, .owner) : audience }
+
   /// The largest size in a run of `topology`, in bytes.
   package func limit(in topology: Topology) -> Int { maxBytes(topology) }
 

@@ -123,6 +123,7 @@ package final class NodeRecord {
   package func note(detailsOf sample: GradientSample) {
     fallbacks.unusableExamples = max(fallbacks.unusableExamples, sample.skippedExamples)
     known.trainingExamples = sample.trainingExamples ?? known.trainingExamples
+    known.ledgerEpsilon = sample.ledgerEpsilon ?? known.ledgerEpsilon
     fallbacks.resets += sample.resets
     known.addWarnings(sample.warnings)
   }

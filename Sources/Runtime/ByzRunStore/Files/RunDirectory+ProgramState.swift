@@ -21,11 +21,7 @@ extension RunDirectory {
     of worker: NodeID, in topology: Topology, hasOwnLog: Bool = false
   ) throws -> WorkloadRun.Output? {
     guard topology.hasWorkspace, worker.role == .worker else { return nil }
-    if Confinement.current?.sandbox != nil {
-      _ = try OwnedDescriptor.appending(to: "\(path)/sandboxed")
-      // The program can open its own directories to all users.
-      chmod(nodeDirectory(of: worker), 0o700)
-    }
+    if Confinement.current?.sandbox != nil { _ = try OwnedDescriptor.appending(to: "\(path)/sandboxed") }
     // A sandbox can mount only a file that exists.
     if hasOwnLog { _ = try OwnedDescriptor.appending(to: log(of: worker)) }
     return WorkloadRun.Output(

@@ -24,10 +24,7 @@ extension RunDirectory {
 
   /// Records that only the nodes of `site` run here, and closes the directory to other users.
   package func mark(asOfSite site: String) throws {
-    if let reason = ByzSystem.makeDirectories(Self.absolute(path)) {
-      throw RunDirectoryFailure(description: "cannot write the run directory \(path): \(reason)")
-    }
-    chmod(path, 0o700)
+    try makePrivate(path)
     try replaceFile(at: siteFile, with: Data("\(site)\n".utf8))
   }
 
@@ -49,15 +46,17 @@ extension RunDirectory {
 
   /// Whether the nodes have only files that other sites may get, as after `collect` from the archives of sites.
   package var isShareable: Bool {
-    !presentNodes.isEmpty && presentNodes.flatMap(names).allSatisfy { NodeFile.kind(of: $0)?.audience == .partners }
+    !presentNodes.isEmpty && presentNodes.allSatisfy { sharedNames(of: $0).count == names(of: $0).count }
   }
 
   /// The files that other sites may get, relative to this directory.
   package var shareableFiles: [String] {
-    presentNodes.flatMap { node in
-      let names = names(of: node).filter { NodeFile.kind(of: $0)?.audience == .partners }
-      return names.map { "nodes/\(node)/\($0)" }.filter { (try? open("\(path)/\($0)")) != nil }
-    }
+    presentNodes.flatMap { node in sharedNames(of: node).map { "nodes/\(node)/\($0)" } }
+      .filter { (try? open("\(path)/\($0)")) != nil }
+  }
+
+  private func sharedNames(of node: NodeID) -> [String] {
+    names(of: node).filter { NodeFile.kind(of: $0)?.audience(at: node.role) == .partners }
   }
 
   /// Like `reopen`, but nodes that have completed the run of `topology` keep their results. Their peers may have ended,

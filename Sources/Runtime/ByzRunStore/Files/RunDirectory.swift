@@ -59,10 +59,16 @@ package struct RunDirectory: Sendable {
   /// Locked while a process of `node` runs.
   package func lock(of node: NodeID) -> FileLock { FileLock(path: path(of: .lock, node)) }
 
-  /// Creates the directory of `node` and those above it.
+  /// Creates the directory of `node` and those above it, for this user alone.
   package func makeDirectory(of node: NodeID) throws(RunDirectoryFailure) {
     try refuseLink(to: node)
-    guard let reason = ByzSystem.makeDirectories(Self.absolute(nodeDirectory(of: node))) else { return }
+    // A node that is started by hand may be given a directory that has other uses.
+    if !isDirectory(path) { try makePrivate(path) }
+    try makePrivate(nodeDirectory(of: node))
+  }
+
+  func makePrivate(_ directory: String) throws(RunDirectoryFailure) {
+    guard let reason = ByzSystem.makePrivateDirectory(Self.absolute(directory)) else { return }
     throw RunDirectoryFailure(
       description: "cannot write the run directory \(path): \(reason); name one with --run-directory")
   }
@@ -87,9 +93,10 @@ package struct RunDirectory: Sendable {
     for node in ownNodes(in: topology) { try makeDirectory(of: node) }
   }
 
-  /// Writes the complete topology. If vectors are signed, an earlier topology is kept under another name, to verify
-  /// proofs from that execution.
+  /// Writes the complete topology, and closes the directory to other users. If vectors are signed, an earlier topology
+  /// is kept under another name, to verify proofs from that execution.
   package func write(_ topology: Topology) throws {
+    try makePrivate(path)
     if topology.areVectorsSigned, let previous = try? readTopology(), previous.digest != topology.digest {
       Glibc.link(self.topology, "\(path)/topology-\(previous.digestText.prefix(8)).yaml")
     }
@@ -283,7 +290,7 @@ extension RunDirectory {
     try? FileManager.default.createDirectory(atPath: absolute("runs"), withIntermediateDirectories: true)
     let numbered = [path] + (2...1000).map { "\(path)-\($0)" }
     // Other errors appear when the first file is written.
-    return numbered.first { mkdir($0, 0o777) == 0 || Errno.last != .fileExists } ?? path
+    return numbered.first { mkdir($0, 0o700) == 0 || Errno.last != .fileExists } ?? path
   }
 
   package static func timestamp() -> String { localTime(time(nil), format: "%Y%m%d-%H%M%S") }

@@ -150,12 +150,12 @@ extension VectorPlacement {
     if let chosenMemory, bytes(inQuantity: chosenMemory) == nil {
       return "\(Self.memoryVariable): '\(chosenMemory.shown())' is not an amount of memory, such as 0, 500M or 8Gi"
     }
-    guard let first = nodes.first, areVectorsLarge else { return nil }
+    let footprint = topology.footprint(of: nodes)
+    guard let first = nodes.first, areVectorsLarge || footprint.tensors > Double(host.memoryBytes) else { return nil }
     if let chosenDirectory, access("\(chosenDirectory)/.", W_OK | X_OK) != 0 {
       let reason = Errno.last.description
       return "\(Self.directoryVariable): \(chosenDirectory): \(reason); name a directory on a local disk"
     }
-    let footprint = topology.footprint(of: nodes)
     let onDisk = needs(of: nodes, among: Array(Set(nodes + topology.neighbours(of: first)))).disk
     let run = RunDirectory.absolute(path)
     let directory = chosenDirectory ?? run
@@ -171,7 +171,7 @@ extension VectorPlacement {
       let shortage =
         "\(who) at least \(byteSize(memory)) of memory, and this host has \(byteSize(Double(host.memoryBytes)))"
       return tensors > Double(host.memoryBytes)
-        ? "\(shortage); use more hosts, or train fewer parameters, for example with LoRA"
+        ? "\(shortage); use more hosts or smaller batches, or train fewer parameters, for example with LoRA"
         : "\(shortage), since \(directory) is in memory; \(advice)"
     }
     // The checkpoints of a resumed run are there already.

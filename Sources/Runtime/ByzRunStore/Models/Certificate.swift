@@ -27,12 +27,11 @@ package struct Certificate: Equatable {
     return settings == nil ? terms.hash == expected.hash : terms == expected
   }
 
-  /// The servers whose signature is valid for the model with `hash`, under the keys of `topology`.
-  func signers(ofModel hash: Statement.Hash, in topology: Topology) -> [NodeID] {
-    topology.quorums.serverIDs.filter { server in
+  /// Those of `servers` whose signature is valid for the model with `hash`.
+  func signers(ofModel hash: Statement.Hash, among servers: Signatories) -> [NodeID] {
+    servers.keys.keys.sorted().filter { server in
       let statement = Statement(by: server, of: .finalModel, in: generation, hash.bound(to: terms))
-      return SignedStatement(statement, signature: signatures[server] ?? [])
-        .isGenuine(under: topology.publicKeys, run: run)
+      return SignedStatement(statement, signature: signatures[server] ?? []).isGenuine(under: servers.keys, run: run)
     }
   }
 }

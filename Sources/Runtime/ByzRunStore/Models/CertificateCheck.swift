@@ -21,7 +21,8 @@ package struct CertificateCheck: Encodable {
   private var generation: Int?
   private(set) var signedBy: [String] = []
   private var invalidSignatures: [String] = []
-  private let signaturesNeeded: Int
+  private var signaturesNeeded: Int?
+  private var byzantineServers: Int?
   private var addedTensors: [String] = []
   private var lackingTensors: [String] = []
   private var terms: String?
@@ -30,8 +31,18 @@ package struct CertificateCheck: Encodable {
 
   /// Checks the file at `path` against `topology`, and against the files of `program` unless that is nil.
   package init(ofFileAt path: String, in topology: Topology, program: SealedProgram? = nil) {
-    signaturesNeeded = topology.quorums.certificateSize
     topologyDigest = topology.digestText
+    signaturesNeeded = topology.quorums.certificateSize
+    check(fileAt: path, in: topology, program)
+  }
+
+  /// Checks the file at `path` against the digest of a run, which vouches for the keys in the file's certificate.
+  package init(ofFileAt path: String, digest: [UInt8]) {
+    topologyDigest = digest.hexadecimal
+    check(fileAt: path, in: nil, nil)
+  }
+
+  private mutating func check(fileAt path: String, in topology: Topology?, _ program: SealedProgram?) {
     do {
       try check(ExportedFile(path: path), in: topology, program)
     } catch {
@@ -39,7 +50,7 @@ package struct CertificateCheck: Encodable {
     }
   }
 
-  private mutating func check(_ file: ExportedFile, in topology: Topology, _ program: SealedProgram?) throws {
+  private mutating func check(_ file: ExportedFile, in topology: Topology?, _ program: SealedProgram?) throws {
     let hash = try file.commonHash()
     guard let text = file.metadata.certificate else {
       throw Failure(
@@ -53,15 +64,23 @@ package struct CertificateCheck: Encodable {
     guard let certificate = Certificate(text) else { throw Failure(description: "the file's certificate is damaged") }
     let run = certificate.run.hexadecimal
     guard run == topologyDigest else {
+      let wrongTopology =
+        ", or this is not the topology exactly as the nodes ran it. A run directory has that as topology.yaml, and as "
+        + "topology-\(run.prefix(8)).yaml after a resume"
       throw Failure(
         description: "the certificate is of a run whose topology has the digest \(run), and this one has "
-          + "\(topologyDigest). The file is of another run or was changed, or this is not the topology exactly as the "
-          + "nodes ran it. A run directory has that as topology.yaml, and as topology-\(run.prefix(8)).yaml after a "
-          + "resume")
+          + "\(topologyDigest). The file is of another run or was changed\(topology == nil ? "" : wrongTopology)")
     }
-    try checkTerms(of: certificate, in: topology, program)
+    guard let servers = topology.map(Signatories.init) ?? certificate.settings.flatMap(Signatories.init) else {
+      throw Failure(
+        description: "the certificate lacks the servers' keys; ask for a new export of the run, or for its topology")
+    }
+    if let topology { try checkTerms(of: certificate, in: topology, program) }
+    terms = certificate.terms?.hash.hexadecimal
     generation = certificate.generation
-    let signers = certificate.signers(ofModel: hash, in: topology)
+    signaturesNeeded = servers.needed
+    byzantineServers = servers.byzantine
+    let signers = certificate.signers(ofModel: hash, among: servers)
     signedBy = signers.map(\.description)
     invalidSignatures = Set(certificate.signatures.keys).subtracting(signers).sorted().map(\.description)
     let metadata = file.metadata
@@ -70,9 +89,8 @@ package struct CertificateCheck: Encodable {
     guard !signers.isEmpty else {
       throw Failure(description: "no server has signed this model: the file or its certificate was changed")
     }
-    reason =
-      "\(signers.count) of \(topology.quorums.servers.count) servers have signed, and \(signaturesNeeded) are needed"
-    if signers.count >= signaturesNeeded { outcome = addedTensors.isEmpty ? .certified : .partlyCertified }
+    reason = "\(signers.count) of \(servers.keys.count) servers have signed, and \(servers.needed) are needed"
+    if signers.count >= servers.needed { outcome = addedTensors.isEmpty ? .certified : .partlyCertified }
   }
 
   private mutating func checkTerms(of certificate: Certificate, in topology: Topology, _ program: SealedProgram?) throws
@@ -91,7 +109,6 @@ package struct CertificateCheck: Encodable {
     if let program, let line = files.symmetricDifference(program.lines).min() {
       throw Failure(description: "the run had another program; changed, added or missing is the \(line)")
     }
-    terms = signed.hash.hexadecimal
     sites = Set(topology.nodes.values.compactMap(\.resolvedSite)).sorted()
     isProgramChecked = program != nil
   }
@@ -105,9 +122,8 @@ package struct CertificateCheck: Encodable {
   }
 
   /// Lines for a terminal.
-  ///
-  /// - Parameter byzantine: how many servers may be Byzantine.
-  package func text(tolerating byzantine: Int) -> String {
+  package var text: String {
+    let byzantine = byzantineServers ?? 0
     var lines = ["\(outcome.rawValue.replacing("-", with: " ")): \(reason)"]
     if !signedBy.isEmpty { lines.append("signed by: \(signedBy.joined(separator: ", "))") }
     if !invalidSignatures.isEmpty {
@@ -115,8 +131,9 @@ package struct CertificateCheck: Encodable {
     }
     if let modelHash { lines.append("model hash: \(modelHash)") }
     if !signedBy.isEmpty { lines.append("topology digest: \(topologyDigest)") }
-    if outcome != .notCertified, let terms, let sites {
-      lines += ["terms: \(terms)", "sites: \(sites.map { $0.shown() }.joined(separator: ", "))"]
+    if outcome != .notCertified, let terms {
+      lines.append("terms: \(terms)")
+      if let sites { lines.append("sites: \(sites.map { $0.shown() }.joined(separator: ", "))") }
       lines.append("program: \(isProgramChecked ? "all files are those of the terms" : "not checked; see --program")")
     }
     if outcome == .notCertified, signedBy.count > byzantine {
@@ -132,7 +149,7 @@ package struct CertificateCheck: Encodable {
       "If at most \(bound) Byzantine, this proves that honest servers ended the run with these numbers, and "
         + "with these names of tensors, columns and classes. No other model of generation "
         + "\(generation ?? 0) of this run can be certified.",
-      "That relies on the keys in the topology, so confirm its digest with the members of the run.",
+      "That relies on the digest, which covers the servers' keys, so confirm it with the members of the run.",
       "It does not prove that the model is good, that it has no backdoor, or which data it has learned from.",
     ]
     if !addedTensors.isEmpty {

@@ -10,6 +10,9 @@ struct ExportMetadata {
   static let versionKey: ExactText = "export_version"
   static let addedKey: ExactText = "added"
   static let certificateKey: ExactText = "certificate"
+  /// The libraries of Hugging Face refuse metadata without this entry.
+  static let format: (key: ExactText, value: String) = ("format", "pt")
+  static let unhashedKeys = [Safetensors.checksumKey, addedKey, certificateKey, format.key]
 
   let seed: UInt64
   private(set) var names = DataNames()
@@ -31,6 +34,7 @@ struct ExportMetadata {
         description: "it is a file of one node; convert it with \(executableName) export RUN FILE --node ID")
     }
     metadata[Safetensors.checksumKey] = nil
+    if metadata[Self.format.key] == Self.format.value { metadata[Self.format.key] = nil }
     guard let version = metadata.removeValue(forKey: Self.versionKey) else {
       throw Failure(description: "it has no export_version; write it with \(executableName) export RUN FILE")
     }

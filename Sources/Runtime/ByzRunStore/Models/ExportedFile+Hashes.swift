@@ -8,7 +8,7 @@ import ByzTopology
 
 extension ExportedFile {
   package static let certificateHint =
-    "the file has signatures; \(executableName) verify FILE TOPOLOGY, with the topology of its run, "
+    "the file has signatures; \(executableName) verify FILE DIGEST, with the digest of its run, "
     + "says whether they certify it"
 
   /// The hash of the global model in hexadecimal.
@@ -38,9 +38,7 @@ extension ExportedFile {
     }
     // These bytes are a NaN. A model has none, so the hash of its numbers alone cannot be this one.
     withUnsafeBytes(of: UInt32.max, hash.append)
-    let covered = metadata.filter {
-      ![Safetensors.checksumKey, ExportMetadata.addedKey, ExportMetadata.certificateKey].contains($0.key)
-    }
+    let covered = metadata.filter { !ExportMetadata.unhashedKeys.contains($0.key) }
     for (key, text) in covered.sorted(by: { $0.key < $1.key }) { append("metadata", key.text, text) }
     for tensor in tensors.sorted(by: { $0.name < $1.name }) {
       append("tensor", tensor.name.text, tensor.type.rawValue, "\(tensor.shape)")
@@ -68,9 +66,8 @@ extension ExportedFile {
     case nil: lines.append(Self.certificateHint)
     case false?: lines.append("the file has too few signatures for a certificate")
     case true?:
-      lines.append(
-        "the file has a certificate; check it with \(executableName) verify FILE TOPOLOGY, with the topology of its run"
-      )
+      lines.append("topology digest: \(metadata.certificate.flatMap(Certificate.init)?.run.hexadecimal ?? "")")
+      lines.append("the file has a certificate; publish the digest, for \(executableName) verify FILE DIGEST")
     }
     if let hash = try hashOfAllTensors() {
       lines.append("hash of all tensors: \(hash)")

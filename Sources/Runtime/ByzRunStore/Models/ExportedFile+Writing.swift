@@ -22,6 +22,7 @@ extension ExportedFile {
     try withGlobalModel(parameters, of: topology) { common, metadata in
       var metadata = metadata
       metadata[ExportMetadata.addedKey] = StrictJSON.texts(added.map(\.name.text)).written
+      metadata[ExportMetadata.format.key] = ExportMetadata.format.value
       metadata[ExportMetadata.certificateKey] = certificate?.text
       try data.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
         let others = added.map { $0.with(UnsafeRawBufferPointer(rebasing: bytes[$0.elements])) }

@@ -12,6 +12,8 @@ package struct ExportedFile {
   let file: Safetensors.File
   let metadata: ExportMetadata
 
+  package static let maxHeaderBytes = Safetensors.maxHeaderBytes
+
   /// - Throws: the reason why `path` is not a valid exported file.
   package init(path: String) throws {
     let opened: UntrustedFile

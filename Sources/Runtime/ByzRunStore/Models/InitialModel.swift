@@ -23,8 +23,11 @@ package struct InitialModel {
       _ = try parameters()
       return
     }
-    _ = try readingFile { try $0.checkFit(to: topology.model) }
+    try checkFit()
   }
+
+  /// Throws unless the file can be read, and has the model's tensors. It runs no program.
+  package func checkFit() throws { _ = try readingFile { try $0.checkFit(to: topology.model) } }
 
   /// The columns and classes of the file; nil if there is none, or it cannot be read here, which `check` reports.
   package func names() -> DataNames? { try? readingFile(\.names) }
@@ -36,7 +39,7 @@ package struct InitialModel {
   ///
   /// - Throws: unless it has this model's tensors. A partner must not learn the hash of any file that it names.
   package func hash() throws -> String? {
-    _ = try readingFile { try $0.checkFit(to: topology.model) }
+    try checkFit()
     return try topology.initialModel.map { try sha256(ofFileAt: $0).hexadecimal }
   }
 

@@ -55,7 +55,7 @@ enum Safetensors {
   }
 
   /// Three times what the names and shapes of any model take.
-  private static let maxHeaderBytes = 32 << 20
+  static let maxHeaderBytes = 32 << 20
 
   /// The part of a header that all versions of `FileFormat` have in common.
   private struct VersionedHeader: Decodable {

@@ -11,6 +11,7 @@ extension NodeSummary {
     let error: String?
     let warnings: [String]?
     let trainingExamples: Int?
+    let ledgerEpsilon: Double?
   }
 }
 
@@ -19,12 +20,13 @@ extension RunDirectory {
   func write(_ summary: NodeSummary, of node: NodeID) throws {
     let part = NodeSummary.PrivatePart(
       startedAt: summary.startedAt, error: summary.outcome == .failed ? summary.reason : nil,
-      warnings: summary.warnings, trainingExamples: summary.trainingExamples)
+      warnings: summary.warnings, trainingExamples: summary.trainingExamples, ledgerEpsilon: summary.ledgerEpsilon)
     var shareable = summary
     if part.error != nil { shareable.reason = "it failed; the error is in its log, on its own host" }
     shareable.warnings = nil
     shareable.trainingExamples = nil
-    if part.error != nil || part.warnings != nil || part.trainingExamples != nil {
+    shareable.ledgerEpsilon = nil
+    if part.error != nil || part.warnings != nil || part.trainingExamples != nil || part.ledgerEpsilon != nil {
       try JSON.write(part, to: path(of: .privateSummary, node))
     }
     try JSON.write(shareable, to: self.summary(of: node))
@@ -40,6 +42,7 @@ extension RunDirectory {
     summary.reason = part.error ?? summary.reason
     summary.warnings = part.warnings
     summary.trainingExamples = part.trainingExamples
+    summary.ledgerEpsilon = part.ledgerEpsilon
     return summary.objection(of: node, in: topology) == nil ? summary : nil
   }
 }

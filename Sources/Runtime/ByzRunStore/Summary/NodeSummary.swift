@@ -110,6 +110,8 @@ package struct NodeSummary: Codable, Sendable {
   package var nonfinite: Int?
   /// Workers only: the number of its training examples; nil if that is unknown or private.
   package var trainingExamples: Int?
+  /// Private workers only: the epsilon of all runs in the site's ledger. Partners do not get it.
+  package var ledgerEpsilon: Double?
   /// Workers only: the number of examples that cannot be used; nil for none.
   package var unusableExamples: Int?
   /// Workers only: how often the program has reset its optimizer; nil for never.

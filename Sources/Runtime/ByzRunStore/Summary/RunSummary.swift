@@ -46,6 +46,8 @@ package struct RunSummary: Codable, Sendable {
     package var deviation: Deviation?
     /// The number of training examples that a worker says it has; nil if that is unknown or private.
     package var trainingExamples: Int?
+    /// The epsilon of all runs in a private worker's ledger; nil at other sites.
+    package var ledgerEpsilon: Double?
   }
 
   package struct Memory: Codable, Sendable {
@@ -299,6 +301,7 @@ struct SummaryBuilder {
       worker.weight = median(of: servers.compactMap { $0.weights?["\(id)"] })
       worker.deviation = Deviation(medianOf: servers.compactMap { $0.deviations?["\(id)"] })
       worker.trainingExamples = summaries[id]?.trainingExamples
+      worker.ledgerEpsilon = summaries[id]?.ledgerEpsilon
       return worker
     }
     let incidents = history.diagnosis(with: Sight(isRunOver: late.isEmpty)).incidents

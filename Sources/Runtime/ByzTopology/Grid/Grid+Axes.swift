@@ -20,8 +20,8 @@ extension Field {
     return entries.compactMap { entry in
       let field = member(entry)
       guard let axis = field.axis(named: entry.key) else { return nil }
-      let labels = axis.values.map(\.label)
-      for (index, label) in labels.enumerated() where labels[..<index].contains(label) {
+      var seen: Set<String> = []
+      for label in axis.values.map(\.label) where !seen.insert(label).inserted {
         field.report("'\(label)' is given twice")
       }
       return axis

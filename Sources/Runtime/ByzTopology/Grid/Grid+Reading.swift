@@ -3,7 +3,7 @@ import ByzText
 
 extension Grid {
   /// Reading and checking so many combinations takes seconds.
-  private static let maxCombinations = 10_000
+  package static let maxCombinations = 10_000
 
   /// Reads the grid at `path`.
   ///

@@ -8,7 +8,7 @@ package enum AddressSyntax {
   }
 
   /// The longest path of a Unix-domain socket on Linux: 108 bytes with the final zero.
-  static let maxSocketPathBytes = 107
+  package static let maxSocketPathBytes = 107
 
   /// Checks an address, and makes a socket's path absolute.
   ///

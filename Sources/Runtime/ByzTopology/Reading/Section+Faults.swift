@@ -132,6 +132,7 @@ struct FaultValues {
 extension NodeID {
   /// The nodes that `worker-5` or `worker-5-9` names; at least one.
   package static func all(called name: String) -> [NodeID]? {
+    let name = name.lowercased()
     if let node = NodeID(name) { return [node] }
     let parts = name.split(separator: "-", omittingEmptySubsequences: false)
     guard parts.count == 3, let first = NodeID("\(parts[0])-\(parts[1])"), let last = NodeID("\(parts[0])-\(parts[2])"),

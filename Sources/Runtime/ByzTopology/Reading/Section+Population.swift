@@ -88,7 +88,7 @@ extension Field {
   private func nodeID(of role: Role) -> NodeID? {
     guard let name = required("the node's name, such as \(NodeID(role, 0))").text() else { return nil }
     let last = NodeID(role, PopulationValues.counts.upperBound - 1)
-    if let id = NodeID(name), id.role == role, id <= last { return id }
+    if let id = NodeID(name.lowercased()), id.role == role, id <= last { return id }
     return fail("'\(name.shown())' is not one of \(NodeID(role, 0)) to \(last)")
   }
 
@@ -119,7 +119,7 @@ extension Field {
 
   fileprivate func publicKey() -> PublicKey? {
     guard let text = text() else { return nil }
-    if let key = PublicKey(text) { return key }
+    if let key = PublicKey(text.filter { !$0.isWhitespace }) { return key }
     return fail(
       "must be what \(executableName) keys prints, in double quotes: ed25519- and 40 characters, not '\(text.shown())'")
   }

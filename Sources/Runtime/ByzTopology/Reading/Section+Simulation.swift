@@ -178,7 +178,7 @@ extension Field {
   fileprivate func nodeID() -> NodeID? { text().flatMap { nodeID($0) } }
 
   fileprivate func nodeID(_ name: String) -> NodeID? {
-    if let id = NodeID(name) { return id }
+    if let id = NodeID(name.lowercased()) { return id }
     return fail("'\(name.shown())' is not the name of a node, such as server-0 or worker-0")
   }
 }

@@ -23,9 +23,10 @@ extension Topology {
   ///     Paths in values are relative to the file.
   ///   - faults: arguments of `--fault`, such as `worker-3=little-is-enough`, applied after all assignments.
   ///   - defaults: assignments to fields that are not set otherwise, and that `assignments` do not remove.
+  ///   - isDraft: whether nodes may still lack their keys. The result then has `security: none`.
   package init(
     yaml text: String, file path: String, overriding assignments: [String] = [], faults: [String] = [],
-    assuming defaults: [String] = []
+    assuming defaults: [String] = [], isDraft: Bool = false
   ) throws(TopologyError) {
     var tree = try Topology.tree(in: text, of: path)
     let problems = Problems()
@@ -54,7 +55,7 @@ extension Topology {
     if tree.storedFormat != nil { try assume(EarlierReleases.addedFields.map { "\($0.path)=\($0.value)" }) }
     try tree.upgradeStoredFaults()
     let hasStoredLength = tree.storedFormat != nil && !assigned.contains(["training", "steps"])
-    try self.init(tree, file: path, faultOptions: faultOptions, hasStoredLength: hasStoredLength)
+    try self.init(tree, file: path, faultOptions: faultOptions, hasStoredLength: hasStoredLength, isDraft: isDraft)
   }
 
   static func tree(in text: String, of path: String) throws(TopologyError) -> Tree {
@@ -74,7 +75,10 @@ extension Topology {
   /// Reads a topology from its tree. `path` resolves relative paths.
   ///
   /// - Parameter hasStoredLength: whether a run has had these steps. Its faults may then lie beyond its end.
-  init(_ tree: Tree, file path: String, faultOptions: [Tree.Entry] = [], hasStoredLength: Bool = false)
+  init(
+    _ tree: Tree, file path: String, faultOptions: [Tree.Entry] = [], hasStoredLength: Bool = false,
+    isDraft: Bool = false
+  )
     throws(TopologyError)
   {
     let problems = Problems { Topology.fieldPaths }
@@ -133,7 +137,7 @@ extension Topology {
           + "withstand that many with a robust rule")
     }
     PopulationValues.checkAddresses(listing)
-    let chosenSecurity = security.check(listing, of: quorums)
+    let chosenSecurity = isDraft ? .none : security.check(listing, of: quorums)
     try problems.throwIfAny()
     self.init(
       name: name, seed: UInt64(seed), model: model.workload, training: training.parameters, quorums: quorums,

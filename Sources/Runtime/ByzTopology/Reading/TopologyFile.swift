@@ -86,7 +86,7 @@ package struct TopologyFile {
     // A line feed is never part of a longer character, so lines can be checked one by one.
     let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
     let line = lines.firstIndex { String(validating: $0, as: UTF8.self) == nil } ?? 0
-    throw Origin.line(line + 1, of: path).error("not UTF-8 text")
+    throw Origin.line(line + 1, of: path).error("not UTF-8 text; save the file with the encoding UTF-8")
   }
 
   private func contents() throws(TopologyError) -> [UInt8] {
@@ -95,7 +95,9 @@ package struct TopologyFile {
     do { bytes = try OwnedDescriptor(path).read(upTo: Topology.maxBytes + 1) } catch {
       throw unreadable(Self.reason(error))
     }
-    guard bytes.count <= Topology.maxBytes else { throw unreadable("larger than 16 MiB, which no topology needs") }
+    guard bytes.count <= Topology.maxBytes else {
+      throw unreadable("larger than \(Topology.maxBytes >> 20) MiB, which no topology needs")
+    }
     return bytes
   }
 
@@ -113,7 +115,7 @@ package struct TopologyFile {
 }
 
 package enum RunName {
-  static let maxLength = 100
+  package static let maxLength = 100
 
   package static func isPermitted(_ character: Character) -> Bool {
     character.isASCII && (character.isLetter || character.isNumber || "._-".contains(character))

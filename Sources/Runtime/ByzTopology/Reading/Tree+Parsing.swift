@@ -5,7 +5,7 @@ import Yams
 
 extension Tree {
   /// A topology needs five levels.
-  private static let deepestLevel = 32
+  package static let deepestLevel = 32
 
   /// Parses a single YAML document without anchors, aliases and tags; nil if it has no value.
   ///
@@ -37,7 +37,13 @@ extension Tree {
       let (line, message) = explanation(of: error)
       // libyaml counts the end of the file as a line, which editors don't show.
       let lineFeeds = text.utf8.dropLast().count { $0 == UInt8(ascii: "\n") }
-      throw origin(min(max(1, line), lineFeeds + 1)).error(message)
+      let number = min(max(1, line), lineFeeds + 1)
+      // libyaml may notice a mistake only in the next line.
+      let lines = text.split(maxSplits: number, omittingEmptySubsequences: false, whereSeparator: \.isNewline)
+      for (index, line) in lines.prefix(number).enumerated().suffix(2).reversed() {
+        if let mistake = Typing.mistake(inLine: line) { throw origin(index + 1).error(mistake) }
+      }
+      throw origin(number).error(message)
     }
   }
 
@@ -49,6 +55,9 @@ extension Tree {
     switch node {
     case .scalar(let scalar):
       try Tree.reject(tag: scalar.tag, unless: .str, at: location)
+      if scalar.style == .plain, let mistake = Typing.mistake(inUnquoted: scalar.string) {
+        throw location.error(mistake)
+      }
       content = .scalar(scalar.string, isPlain: scalar.style == .plain)
     case .sequence(let sequence):
       try Tree.reject(tag: sequence.tag, unless: .seq, at: location)
@@ -59,6 +68,7 @@ extension Tree {
       try Tree.reject(tag: mapping.tag, unless: .map, at: location)
       var entries: [Entry] = []
       for (key, value) in mapping { entries.append(try Tree.entry(key, value, level: level + 1, origin: origin)) }
+      if let (entry, mistake) = Typing.decimalComma(in: entries) { throw entry.origin.error(mistake) }
       content = .mapping(entries)
     case .alias:
       throw location.error("anchors and aliases ('&name', '*name') are not permitted")

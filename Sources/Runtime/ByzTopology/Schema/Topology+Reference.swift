@@ -5,7 +5,9 @@ extension Topology {
   private static let pageWidth = 120
 
   /// The page Documentation/reference/topology.md, generated from the schema.
-  package static var reference: String {
+  ///
+  /// - Parameter limits: those that belong to no single field.
+  package static func reference(with limits: [(subject: String, limit: String)]) -> String {
     """
     # Topologies
 
@@ -22,7 +24,8 @@ extension Topology {
 
     This topology is complete. All other fields have defaults, which they also get if they are `null`.
 
-    - Paths are relative to the file.
+    - Paths are relative to the file. `~/` stands for your home directory on the host that reads the file.
+    - Fixed names, such as `mnist`, `median` or `true`, can have any letter case. A count can be `1e3` or `1_000`.
     - `--set training.steps=200` sets any field on the command line, and can be repeated. The value is YAML.
     - Fields whose names end in `_ms` are times in milliseconds.
     - `byzsgd check --all FILE` validates a topology, and prints it with its defaults filled in.
@@ -54,6 +57,14 @@ extension Topology {
     ```
 
     \(entries(members(of: schema["properties"]?["servers"]?["properties"]?["nodes"]?["items"]), in: ""))
+
+    ## Limits
+
+    Each entry above states the limits of its field. Commands also refuse what exceeds one of these:
+
+    | what | limit |
+    | --- | --- |
+    \(limits.map { "| \($0.subject) | \($0.limit) |" }.joined(separator: "\n"))
 
     `byzsgd check --schema markdown` generates this page.
     """
@@ -91,9 +102,15 @@ extension Topology {
 
   /// What follows "a mapping" or "a list", if the keys are fixed.
   private static func keys(of schema: JSONValue?, after words: String) -> String {
-    let names = members(of: schema).map { "`\($0.name)`" }
+    let names = members(of: schema).map { "`\($0.name)`" + limits(of: $0.value) }
     let isChoice = schema?["maxProperties"] != nil
     return names.isEmpty || isChoice ? "" : " \(words) \(names.joined(separator: ", "))"
+  }
+
+  /// The valid numbers of a nested field, in brackets; empty if it takes none.
+  private static func limits(of schema: JSONValue?) -> String {
+    guard let schema, schema["minimum"] ?? schema["exclusiveMinimum"] != nil else { return "" }
+    return " (\(values(of: schema).joined()))"
   }
 
   private static func values(of schema: JSONValue) -> [String] {
@@ -109,16 +126,15 @@ extension Topology {
 
   private static func values(ofType type: JSONValue?, in schema: JSONValue) -> [String] {
     switch type {
-    case .text("integer"):
-      guard case .integer(let high)? = schema["maximum"], high < NumberBounds.maxValue else {
-        return ["an integer from \(plain(schema["minimum"]))"]
-      }
-      return ["an integer from \(plain(schema["minimum"])) to \(high)"]
+    case .text("integer"): return ["an integer from \(plain(schema["minimum"])) to \(plain(schema["maximum"]))"]
     case .text("number"):
       let low = schema["exclusiveMinimum"].map { "above \(plain($0))" } ?? "from \(plain(schema["minimum"]))"
-      return ["a number \(low)" + (schema["exclusiveMaximum"].map { " to below \(plain($0))" } ?? "")]
+      let high = schema["exclusiveMaximum"].map { "below \(plain($0))" } ?? plain(schema["maximum"])
+      return ["a number \(low) to \(high)"]
     case .text("array"): return ["a list" + keys(of: schema["items"], after: "of mappings with the keys")]
-    case .text("object"): return ["a mapping" + keys(of: schema, after: "with the keys")]
+    case .text("object"):
+      let each = limits(of: schema["patternProperties"]?.members.first?.value)
+      return ["a mapping" + (each.isEmpty ? "" : " to numbers\(each)") + keys(of: schema, after: "with the keys")]
     case .text("boolean"): return ["`true`", "`false`"]
     default: return ["a string"]
     }

@@ -30,7 +30,7 @@ package struct TopologyDraft {
     self.path = path
     self.text = try TopologyFile(path: path).text(given: text)
     topology = try Topology(
-      yaml: self.text, file: path, overriding: assignments + ["security=none"], faults: faults, assuming: defaults)
+      yaml: self.text, file: path, overriding: assignments, faults: faults, assuming: defaults, isDraft: true)
   }
 }
 
@@ -52,7 +52,7 @@ extension TopologyDraft {
         )
       }
       for node in list {
-        if let name = node.field("id")?.value.scalar?.string, let id = NodeID(name) { entries[id] = node }
+        if let name = node.field("id")?.value.scalar?.string, let id = NodeID(name.lowercased()) { entries[id] = node }
       }
     }
     return entries

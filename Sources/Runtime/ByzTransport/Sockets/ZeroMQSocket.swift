@@ -89,7 +89,15 @@ final class ZeroMQSocket {
   }
 
   func bind(to address: String) throws {
-    guard zmq_bind(raw, address) == 0 else { throw LinkFailure(cannot: "listen on \(address)") }
+    var hasIPv4 = false
+    // Of an interface, libzmq takes only one address: that of IPv6, unless this option is off.
+    if let host = HostAndPort(address)?.host, if_nametoindex(host) != 0 {
+      try set(ZMQ_IPV6, to: Int32(0))
+      hasIPv4 = zmq_bind(raw, address) == 0
+      guard hasIPv4 || zmq_errno() == ENODEV else { throw LinkFailure(cannot: "listen on \(address)") }
+      try set(ZMQ_IPV6, to: Int32(1))
+    }
+    guard zmq_bind(raw, address) == 0 || hasIPv4 else { throw LinkFailure(cannot: "listen on \(address)") }
   }
 
   func connect(to address: String) throws {

@@ -12,6 +12,16 @@ package func makeDirectories(_ path: String) -> String? {
   return nil
 }
 
+/// As `makeDirectories`, and closes the last one to other users, also if it exists.
+package func makePrivateDirectory(_ path: String) -> String? {
+  if let reason = makeDirectories(parentDirectory(of: path)) { return reason }
+  guard mkdir(path, 0o700) == 0 || Errno.last == .fileExists else { return Errno.last.description }
+  var status = stat()
+  // A sticky directory, such as /tmp, belongs to all users. A volume may have another owner, who decides.
+  if stat(path, &status) == 0, status.st_mode & S_ISVTX == 0 { chmod("\(path)/.", 0o700) }
+  return nil
+}
+
 /// Whether `path` is a directory, or a link to one.
 package func isDirectory(_ path: String) -> Bool { access("\(path)/.", F_OK) == 0 }
 

@@ -198,13 +198,26 @@ extension ChildProcess {
 ///
 /// - Parameter root: see `UntrustedFile.init`.
 package func lastLines(ofLog path: String, beneath root: String? = nil) -> String {
+  finalLines(ofLog: path, beneath: root).suffix(5).map { "\n    \(String($0).sanitized)" }.joined()
+}
+
+/// The line with which Swift, C++ or libzmq has aborted a process that logs to `path` from `offset` on; nil for none.
+package func fatalLine(ofLog path: String, beneath root: String, from offset: Int) -> String? {
+  let marks = ["Fatal error", "Precondition failed", "Assertion failed", "terminate called", "FATAL ERROR"]
+  let lines = finalLines(ofLog: path, beneath: root, from: offset)
+  let line = lines.last { marks.contains(where: $0.contains) } ?? lines.last { $0.contains("Program crashed") }
+  return line.map(String.init)
+}
+
+private func finalLines(ofLog path: String, beneath root: String?, from offset: Int = 0) -> [Substring] {
   // An untrusted host may have written lines of any length.
   let maxBytes = 1 << 16
   guard let file = try? UntrustedFile(path, beneath: root),
-    let data = try? file.part(from: max(0, file.size - maxBytes), atMost: maxBytes)
-  else { return "" }
-  let text = String(decoding: data, as: UTF8.self)
-  return text.split(separator: "\n").suffix(5).map { "\n    \(String($0).sanitized)" }.joined()
+    // A log that is shorter has been trimmed.
+    let data = try? file.part(from: max(offset > file.size ? 0 : offset, file.size - maxBytes), atMost: maxBytes)
+  else { return [] }
+  // ssh ends its lines with CR LF.
+  return String(decoding: data, as: UTF8.self).split(whereSeparator: \.isNewline)
 }
 
 /// Ends this process when its parent, with the process ID `parent`, ends.

@@ -52,6 +52,9 @@ int byz_pause_for(int64_t milliseconds);
 // Makes C's `stdout`, and so Swift's `print`, write to standard error. The descriptor of standard output is unchanged.
 void byz_print_to_standard_error(void);
 
+// The number of processors on which the calling thread may run.
+int byz_allowed_processors(void);
+
 // Whether the file system of `path` keeps its files in memory.
 int byz_is_in_memory(const char *path);
 

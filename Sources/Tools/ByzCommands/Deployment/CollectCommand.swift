@@ -19,7 +19,7 @@ struct CollectCommand: Command {
       taken from the directory. Nodes that are missing or did not reach the last step count as lost.
 
       A run directory is private: it contains your program's output, exceptions and files. Send partners an archive \
-      instead. It has your nodes' protocol records, checkpoints, training losses and test metrics:
+      instead. It has your nodes' protocol records, training losses and test metrics, and your servers' models:
 
         \(executableName) collect runs/joint --pack beta.tar
 
@@ -77,7 +77,8 @@ struct CollectCommand: Command {
   private func readTopology() throws -> Topology {
     // A partner must not choose any value, such as a bound. It can only vote on which release's defaults apply.
     let own = trusted ? directories.filter(isDirectory).map { RunDirectory(path: $0) } : []
-    return try options.readDescribed(assuming: RunDirectory.keptFieldsOfNodes(in: own)) { topology in
+    let kept = RunDirectory.keptFieldsOfNodes(in: own)
+    return try options.overrides.readDescribed(options.topology, assuming: kept) { topology in
       RunCollection.haveRun(topology, in: directories.compactMap { try? source($0, in: topology) })
     }
   }
@@ -101,15 +102,16 @@ struct CollectCommand: Command {
       throw Failure(description: "cannot write \(file): \(tar.errors)")
     }
     guard rename(new, target) == 0 else { throw WriteFailure(path: file, Errno.last) }
-    return try finish(printing: "\(file): \(files.count) files, without logs, validations or the program's files\n")
+    return try finish(
+      printing: "\(file): \(files.count) files, without logs, validations, workers' state or the program's files\n")
   }
 
   /// Reads `SITE=DIRECTORY` or `DIRECTORY`.
   private func source(_ argument: String, in topology: Topology) throws -> RunCollection.Source {
     let sites = topology.sites.map(\.name)
     let parts = argument.split(separator: "=", maxSplits: 1).map(String.init)
-    if parts.count == 2, (try? topology.nodes(ofSite: parts[0])) != nil {
-      return RunCollection.Source(path: parts[1], site: parts[0])
+    if parts.count == 2, case let site = topology.site(typed: parts[0]), (try? topology.nodes(ofSite: site)) != nil {
+      return RunCollection.Source(path: parts[1], site: site)
     }
     let known = "the topology's sites are: \(sites.isEmpty ? "none" : sites.map { $0.shown() }.joined(separator: ", "))"
     // The name of a directory may contain an equals sign, too.

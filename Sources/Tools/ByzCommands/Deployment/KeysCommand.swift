@@ -41,7 +41,7 @@ struct KeysCommand: Command {
   func perform() throws -> Int32 {
     try require(keys?.isEmpty != true, "--keys is empty; name a directory")
     let ids = try nodes.map { name in
-      try unwrap(NodeID(name), "--node '\(name)': must be a node such as server-0 or worker-3")
+      try unwrap(NodeID(name.lowercased()), "--node '\(name)': must be a node such as server-0 or worker-3")
     }
     if let topology {
       try makeKeys(of: ids.isEmpty ? nil : Set(ids), in: topology)

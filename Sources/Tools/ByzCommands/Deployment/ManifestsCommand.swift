@@ -71,7 +71,7 @@ struct ManifestsCommand: Command {
     let path = options.topology
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
-    let described = try options.readDescribed()
+    let described = try overrides.readDescribed(path)
     var settings = try settings()
     if let problem = described.signatureProblem ?? described.programProblem {
       throw UsageFailure(description: "\(path): \(problem)")

@@ -42,7 +42,7 @@ struct NodeCommand: Command {
         70   the injected fault 'crash' ended the node
       """)
 
-  @Argument(help: "The node, such as server-0 or worker-3.")
+  @Argument(help: "The node, such as server-0 or worker-3.", transform: { $0.lowercased() })
   var id: String
 
   @OptionGroup var options: TopologyOptions
@@ -134,6 +134,10 @@ struct NodeCommand: Command {
     admission.hasLauncher = launcher.launchedBy != nil
     let (read, consent) = try readTopology(with: admission.presumedKeys)
     let node = try findNode(in: read)
+    // A site's host runs only its own nodes, also if the topology does not name it.
+    let site = admission.presumedKeys.isOfSite ? read.nodes[node]?.resolvedSite : nil
+    let peers = try Set(read.neighbours(of: node)).intersection(read.nodes(ofSite: site))
+    setenv("BYZSGD_LOCAL_INDEX", "\(peers.count { $0.role == node.role && $0 < node })", 1)
     let secretKey = try readKey(of: node, in: read, admission)
     let admitted = try admit(node, to: read, by: consent, admission)
     let topology = try admitted.prepare(running: [node])
@@ -274,7 +278,6 @@ struct NodeCommand: Command {
       unlink(Terms.file(in: directory.nodeDirectory(of: node)))
       return
     }
-    chmod(directory.nodeDirectory(of: node), 0o700)
     try terms.save(in: directory.nodeDirectory(of: node))
     // A launcher has done so, and a pod has its own copy of the terms.
     guard launcher.launchedBy == nil, secretName == nil else { return }

@@ -22,6 +22,16 @@ struct TopologyOverrides: ParsableArguments {
         .read(overriding: fields.assignments, faults: faults, assuming: defaults, preferring: isOfRun)
     }
   }
+
+  /// - Throws: `UsageFailure` if the topology does not describe its Python model, which its digest includes.
+  func readDescribed(_ path: String, assuming defaults: [String] = [], preferring isOfRun: ((Topology) -> Bool)? = nil)
+    throws -> Topology
+  {
+    let topology = try read(path, assuming: defaults, preferring: isOfRun)
+    try require(
+      topology.isDescribed, "\(path): \(topology.programField): \(TopologyReport.howToDescribe(topology, at: path))")
+    return topology
+  }
 }
 
 struct TopologyOptions: ParsableArguments {
@@ -33,16 +43,4 @@ struct TopologyOptions: ParsableArguments {
 
   /// Never executes code that the topology names.
   func read() throws -> Topology { try overrides.read(topology) }
-
-  /// - Throws: `UsageFailure` if the topology does not describe its Python model, which its digest includes.
-  func readDescribed(assuming defaults: [String] = [], preferring isOfRun: ((Topology) -> Bool)? = nil) throws
-    -> Topology
-  {
-    let topology = try overrides.read(self.topology, assuming: defaults, preferring: isOfRun)
-    try require(
-      topology.isDescribed,
-      "\(self.topology): \(topology.programField): \(TopologyReport.howToDescribe(topology, at: self.topology))"
-    )
-    return topology
-  }
 }

@@ -1,6 +1,8 @@
 import ArgumentParser
 import ByzLaunch
 import ByzReport
+import ByzRunStore
+import ByzText
 import ByzTopology
 
 struct CheckCommand: Command {
@@ -15,7 +17,7 @@ struct CheckCommand: Command {
       For an editor, save the output of --schema topology as schema.json, and start each topology beside it with the \
       line "# yaml-language-server: $schema=schema.json". A YAML language server then completes and checks its fields.
 
-      Exit status: 0 if the topology is valid, 64 if not.
+      Exit status: 0 if the topology is valid, 64 if not, or if it is for this host, which lacks its files or memory.
       """)
 
   enum Schema: String, ExpressibleByArgument, CaseIterable { case topology, grid, markdown }
@@ -36,21 +38,38 @@ struct CheckCommand: Command {
     guard let schema else { return try check(unwrap(topology, "name the topology to check, a YAML file")) }
     let isAlone = topology == nil && !all && overrides.faults.isEmpty && overrides.fields.assignments.isEmpty
     try require(isAlone, "--schema takes no topology and no other option")
-    let text = schema == .markdown ? Topology.reference : (schema == .grid ? Grid.schema : Topology.schema).description
+    let text =
+      schema == .markdown
+      ? Topology.reference(with: limits) : (schema == .grid ? Grid.schema : Topology.schema).description
     return try finish(printing: "\(text)\n")
   }
 
   private func check(_ path: String) throws -> Int32 {
     let topology = try read(path)
-    // A node with its own data path may have the data on another host. A site checks a program before it has any.
-    let here = topology.quorums.nodeIDs.filter { topology.nodes[$0]?.dataPath == nil && topology.model.python == nil }
-    let missing = Preflight.missingData(for: here, in: topology).map { "\(path): \($0)" }
-    let areRemote = here.allSatisfy { topology.nodes[$0]?.host != nil }
-    try require(missing.isEmpty || areRemote, missing.joined(separator: "\n"))
-    if let first = missing.first { note("warning: \(first); the hosts need it") }
+    if topology.isDescribed { _ = try checkingUsage(of: path) { try topology.described(by: topology.model) } }
     let report = TopologyReport(topology, file: path)
-    return try finish(
+    let problems = problems(of: topology).map { "\(path): \($0)" }
+    // The report says what a run needs, also if this host lacks it.
+    let status = try finish(
       printing: all ? "\(report.tolerance)\n\n\(topology.yaml)\n\(report.text)\n" : "\(report.overview)\n")
+    let areRemote = topology.nodes.values.contains { $0.host != nil }
+    try require(problems.isEmpty || areRemote, problems.joined(separator: "\n"))
+    for problem in problems { note("warning: \(problem.sanitized(atMost: 1_000)); check that on the hosts") }
+    return status
+  }
+
+  /// Why `launch` would refuse `topology` on this host, as far as that shows without running any code.
+  private func problems(of topology: Topology) -> [String] {
+    // Nodes with a host or a site may have their files and their memory elsewhere.
+    let here = topology.namesOtherHosts ? [] : topology.quorums.nodeIDs
+    let withCommonData = topology.quorums.nodeIDs.filter { topology.nodes[$0]?.dataPath == nil }
+    var problems = Preflight.missingData(
+      for: here.isEmpty && topology.model.python == nil ? withCommonData : here, in: topology)
+    problems += Preflight.missingCode(for: here, in: topology)
+    guard topology.isDescribed else { return problems }
+    problems += [VectorPlacement(topology).problem(running: here, in: "runs")].compactMap(\.self)
+    do { if !here.isEmpty { try InitialModel(of: topology).checkFit() } } catch { problems.append("\(error)") }
+    return problems
   }
 
   /// Accepts a topology that lacks only keys: organisations check it before they create keys.

@@ -25,13 +25,15 @@ struct DescribeCommand: Command {
   var topology: String
 
   @OptionGroup var arguments: ProgramArguments
+  @OptionGroup var fields: FieldOverrides
   @OptionGroup var code: CodeOption
 
   func perform() throws -> Int32 {
     let draft = try checkingUsage { try TopologyDraft(file: topology) }
-    let consent = try code.consent(beside: topology, assignments: [])
+    let consent = try code.consent(beside: topology, assignments: fields.assignments)
     let running = try checkingUsage {
-      let read = try TopologyDraft(yaml: draft.text, file: topology, overriding: arguments.assignments).topology
+      let assignments = fields.assignments + arguments.assignments
+      let read = try TopologyDraft(yaml: draft.text, file: topology, overriding: assignments).topology
       return try consent.permit(read, from: topology)
     }
     let nodes = running.quorums.nodeIDs

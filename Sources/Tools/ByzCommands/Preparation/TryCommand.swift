@@ -145,7 +145,7 @@ struct TryCommand: Command {
       named: model.name, model: "swift: \(model.name.yamlScalar)", serverData: testData ?? data,
       defaultData: FileManager.default.currentDirectoryPath)
     try Admission(program, sandbox).checkSwiftModel(of: given, for: given.quorums.nodeIDs)
-    try requireSimulable(given.training.steps, of: "training.steps")
+    try requireSimulable(given, at: nil)
     return try CodeConsent(beside: nil, files: []).prepare(program, running: \.quorums.nodeIDs) { given }
   }
 
@@ -169,7 +169,7 @@ struct TryCommand: Command {
     // An app has had its dry run by now.
     let length = try isApp ? nil : ScriptLength(in: topology, noting: note)
     if !given.knowsSteps, let steps = length?.steps { topology.setSteps(steps) }
-    try requireSimulable(topology.training.steps, of: "training.steps")
+    try requireSimulable(topology, at: nil)
     return (topology, length)
   }
 }

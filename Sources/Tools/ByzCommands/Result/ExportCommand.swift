@@ -81,6 +81,7 @@ struct ExportCommand: Command {
       let workers = nodes.filter { $0.role == .worker }
       try require(workers.count == 1, "--local: each worker has its own local layers; name yours with --node")
       export.localWorker = workers[0]
+      umask(0o077)
       note("warning: with --local, the program reads its saved state, so keep the export as private as your data")
     }
     return try finish(printing: writesFile ? export.write(toFile: file) : export.write(toDirectory: file))

@@ -12,10 +12,12 @@ struct VerifyCommand: Command {
     commandName: "verify", abstract: "Check a model's certificate, or a proof against a node.",
     discussion: """
       If the servers of a run agreed on their inputs, its exported model has a certificate: the servers' signatures \
-      of its hash. This command shows which servers signed, and whether there are enough of them. It needs no program \
-      and no data:
+      of its hash. This command shows which servers signed, and whether there are enough of them. It needs only the \
+      file, and the digest that the members of the run have published:
 
-        \(executableName) verify model.safetensors topology.yaml
+        \(executableName) verify model.safetensors DIGEST
+
+      With the run's topology in place of the digest, it also checks the names of the sites, and can check the program.
 
       A node equivocates if it sends different vectors to peers that should all get the same one. In a run with \
       signatures, its own signatures prove this, and honest nodes save the proof in their directories:
@@ -23,7 +25,7 @@ struct VerifyCommand: Command {
         \(executableName) verify evidence-worker-5.json topology.yaml
 
       A signature cannot be forged without the node's secret key, so you can accept such files from any source. The \
-      topology has the public keys, and must come from a source that you trust.
+      digest or the topology vouches for the public keys, and must come from a source that you trust.
 
       Exit status: 0 if the model is certified or the proof is valid, 1 if not, and 7 if a certified model has further \
       tensors that no server has signed.
@@ -34,7 +36,13 @@ struct VerifyCommand: Command {
     completion: .file(extensions: ["safetensors", "json"]))
   var file: String
 
-  @OptionGroup var options: TopologyOptions
+  @Argument(
+    help: "The run's topology, a YAML file; or for a model, its digest.",
+    completion: .file(extensions: ["yaml", "yml"]),
+    transform: pathOrExample)
+  var topology: String
+
+  @OptionGroup var overrides: TopologyOverrides
 
   @Option(
     help: "Also check that the sites ran the program in this directory. It is not executed.", completion: .directory)
@@ -44,37 +52,48 @@ struct VerifyCommand: Command {
   var json = false
 
   func perform() throws -> Int32 {
-    try require(options.overrides.faults.isEmpty, "--fault: signatures do not depend on injected faults")
+    try require(overrides.faults.isEmpty, "--fault: signatures do not depend on injected faults")
     // A browser may append a number to the name.
     let isModel = URL(filePath: file).lastPathComponent.contains(".safetensors")
     try require(
       isModel || !json && program == nil, "--json and --program are only for a model, whose name ends in .safetensors")
     // A missing file is an error, not an invalid one.
     try require(access(file, R_OK) == 0, "cannot read \(file): \(Errno.last)")
-    return try isModel ? verifyModel() : verifyProof()
+    guard access(topology, F_OK) != 0, topology.typedHash.allSatisfy(\.isHexDigit) else {
+      return try isModel ? report(checkModel()) : verifyProof()
+    }
+    let digest = try unwrap(
+      [UInt8](hexadecimal: topology.typedHash).flatMap { $0.count == 32 ? $0 : nil },
+      "'\(topology.shown())' is no file, and a digest has 64 digits, not \(topology.typedHash.count)")
+    try require(
+      isModel && program == nil && overrides.fields.assignments.isEmpty,
+      "a proof, --program and --set need the run's topology in place of its digest")
+    return try report(CertificateCheck(ofFileAt: file, digest: digest))
   }
 
-  private func verifyModel() throws -> Int32 {
+  private func report(_ check: CertificateCheck) throws -> Int32 {
+    try StandardOutput.write(json ? JSON.text(of: check) : Data(check.text.utf8))
+    return check.exitStatus
+  }
+
+  private func checkModel() throws -> CertificateCheck {
     let model = try? ExportedFile(path: file)
-    let topology = try options.readDescribed { model?.namesRun(of: $0) == true }
+    let topology = try overrides.readDescribed(self.topology) { model?.namesRun(of: $0) == true }
     try require(
       topology.quorums.serverIDs.allSatisfy { topology.publicKeys[$0] != nil },
-      "\(options.topology) lacks the servers' public keys. Either the run had no signatures, as in a simulation, "
+      "\(self.topology) lacks the servers' public keys. Either the run had no signatures, as in a simulation, "
         + "and so no certificate. Or this is not the topology exactly as the nodes ran it, which is the topology.yaml "
         + "of a run directory")
     if let model = topology.model as? SwiftModel { try require(program == nil, "--program: \(model.caveat)") }
     let sealed = try checkingUsage(of: "--program") {
       try program.map { try SealedProgram(directory: RunDirectory.absolute($0), in: topology) }
     }
-    let check = CertificateCheck(ofFileAt: file, in: topology, program: sealed)
-    let text = check.text(tolerating: topology.quorums.servers.byzantine)
-    try StandardOutput.write(json ? JSON.text(of: check) : Data(text.utf8))
-    return check.exitStatus
+    return CertificateCheck(ofFileAt: file, in: topology, program: sealed)
   }
 
   private func verifyProof() throws -> Int32 {
     let proof = Result { try EvidenceFile.read(file) }
-    let topology = try options.readDescribed { (try? proof.get().run) == $0.digestText }
+    let topology = try overrides.readDescribed(self.topology) { (try? proof.get().run) == $0.digestText }
     let evidence: Evidence
     do {
       evidence = try proof.get().check(in: topology)

@@ -92,8 +92,13 @@ struct AcceptCommand: Command {
 
   func perform() throws -> Int32 {
     let proposal = try checkingUsage { try Proposal(at: file) }
+    let typed = answer.yes?.typedHash ?? proposal.fingerprint
     try require(
-      answer.yes.map { $0.filter { !$0.isWhitespace } == proposal.fingerprint } ?? true,
+      typed.count == proposal.fingerprint.count && typed.allSatisfy(\.isHexDigit),
+      "--yes must be the whole fingerprint, with 64 hexadecimal digits, not '\(typed.shown(atMost: 80))'"
+    )
+    try require(
+      typed == proposal.fingerprint,
       "--yes is not the fingerprint of \(file), so this is another file than the one that you have reviewed")
     var membership = try checkingUsage {
       try Membership(in: FileManager.default.currentDirectoryPath, isAdopting: adopt)
@@ -200,7 +205,7 @@ struct AcceptCommand: Command {
     var reply: String?
     repeat {
       try say(["\(condition) you accept, as \(site)? Type yes or no:"])
-      reply = readLine()?.trimmingCharacters(in: .whitespaces)
+      reply = readLine()?.trimmingCharacters(in: .whitespaces).lowercased()
     } while ![nil, "yes", "no"].contains(reply)
     try require(reply == "yes", "not accepted; nothing has changed")
   }

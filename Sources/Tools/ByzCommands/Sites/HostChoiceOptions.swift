@@ -44,7 +44,7 @@ struct HostChoiceOptions: ParsableArguments {
   /// Replaces those of `choices` for which there is an option.
   func update(_ choices: inout HostChoices, for topology: Topology) throws {
     choices.site = try unwrap(
-      site ?? choices.site,
+      site.map(topology.site(typed:)) ?? choices.site,
       "say with --site which host this is: \(topology.hostNames(of: topology.quorums.nodeIDs).joined(separator: ", "))")
     if let ledger { choices.ledger = ledger == "none" ? nil : ledger }
     let given: KeyValuePairs<HostChoices.Field, [String]> = [

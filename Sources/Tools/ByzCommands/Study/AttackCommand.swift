@@ -124,7 +124,7 @@ struct AttackCommand: Command {
     try require(
       quorums.workers.byzantine + quorums.servers.byzantine > 0,
       "\(topology): workers.byzantine and servers.byzantine are 0, so there is nothing to attack; raise one of them")
-    for run in all { try requireSimulable(run.training.steps, of: "\(topology): training.steps") }
+    for run in all { try requireSimulable(run, at: topology) }
     try requireFiles(of: all, from: topology, code.sandbox)
     let model = try first.model(of: nil).described(seed: first.seed)
     let honest = try survey(first.computing(with: model).afterDryRun(noting: note).described(by: model))

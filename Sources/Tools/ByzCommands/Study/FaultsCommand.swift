@@ -86,6 +86,9 @@ extension FaultDescription {
 }
 
 extension Parameter {
-  /// What follows the name. It is empty if the explanation describes the default.
-  var defaultNote: String { defaultText.map { " (default: \($0))" } ?? (isRequired ? " (required)" : "") }
+  /// What follows the name: the default, unless the explanation describes it, and the valid values.
+  var defaultNote: String {
+    let notes = [defaultText.map { "default: \($0)" } ?? (isRequired ? "required" : nil), rangeText].compactMap(\.self)
+    return notes.isEmpty ? "" : " (\(notes.joined(separator: "; ")))"
+  }
 }

@@ -46,7 +46,7 @@ struct SimulateCommand: Command {
     let topology = try code.prepare(
       path, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults,
       hasLauncher: launcher.launchedBy != nil)
-    try requireSimulable(topology.training.steps, of: "\(path): training.steps")
+    try requireSimulable(topology, at: path)
     let directory = try destination.directory(for: topology)
     let display = terminal.displayAtStart(of: topology, isQuiet: trace)
     if topology.model.loop.needsOwnProcess {

@@ -105,7 +105,7 @@ struct SweepCommand: Command {
       // With --only, a file of --code may be for other combinations.
       if restrictions.isEmpty { try consent.checkNeed(in: topologies, from: path) }
       for topology in topologies where !processes {
-        try requireSimulable(topology.training.steps, of: "\(path): training.steps")
+        try requireSimulable(topology, at: path)
       }
       try requireFiles(of: topologies, from: path, topologyPath: grid.topologyPath, code.sandbox)
       if restrictions.isEmpty { return (grid, combinations, []) }

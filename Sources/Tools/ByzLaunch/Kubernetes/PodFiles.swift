@@ -15,9 +15,6 @@ struct PodFiles {
   /// The data directory in the pod of each node.
   let dataPaths: [NodeID: String]
 
-  /// `kubectl apply` keeps a copy of an object in an annotation, and annotations have at most 256 KiB.
-  private static let maxBytes = 180_000
-
   /// - Throws: if the files do not fit a ConfigMap.
   init(of nodes: [NodeID], in topology: Topology, _ settings: PodSettings) throws(Failure) {
     // A pod runs only code that is beside its topology, or one level below.
@@ -45,11 +42,11 @@ struct PodFiles {
     let size = contents.values.joined().reduce(0) {
       $0 + ("<>&".utf8.contains($1) ? 6 : "\"\\\n".utf8.contains($1) ? 2 : 1)
     }
-    guard size <= Self.maxBytes else {
+    guard size <= Manifests.maxFileBytes else {
       throw Failure(
         description:
           "\(contents.keys.sorted().joined(separator: ", ")) have \(size) bytes, and a ConfigMap that kubectl "
-          + "applies at most \(Self.maxBytes); put large modules into the image, and data on a claim")
+          + "applies at most \(Manifests.maxFileBytes); put large modules into the image, and data on a claim")
     }
   }
 
@@ -142,4 +139,9 @@ extension NodePlacement {
   var port: Int? {
     address.flatMap { $0.hasPrefix("tcp://") ? $0.split(separator: ":").last : nil }.flatMap { Int($0) }
   }
+}
+
+extension Manifests {
+  /// `kubectl apply` keeps a copy of an object in an annotation, and annotations have at most 256 KiB.
+  package static let maxFileBytes = 180_000
 }

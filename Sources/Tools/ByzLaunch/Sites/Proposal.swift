@@ -42,12 +42,12 @@ package struct Proposal {
 
   package static let fileExtension = "proposal"
   package static let heading = "byzsgd proposal 1\n"
-  static let maxBytes = 256 << 20
+  package static let maxBytes = 256 << 20
   /// Of a larger initial model, the file has only the hash.
   private static let maxInitialModelBytes = 100 << 20
   private static let maxLineBytes = 1000
   /// For the topology and all Python files together. These are parsed and shown, which takes time.
-  private static let maxCodeBytes = 4 << 20
+  package static let maxCodeBytes = 4 << 20
 
   /// The name of the run, and of its directory at each site.
   package var runID: String { topology.runName }
@@ -101,8 +101,15 @@ extension Proposal {
 
   private static func entries(in bytes: [UInt8]) throws(Failure) -> [String: ArraySlice<UInt8>] {
     guard bytes.starts(with: heading.utf8) else {
-      if let later = String(decoding: bytes.prefix(40), as: UTF8.self).prefixMatch(of: /byzsgd proposal (\d+)\n/) {
+      let start = String(decoding: bytes.prefix(40), as: UTF8.self)
+      if let later = start.prefixMatch(of: /byzsgd proposal (\d+)\n/) {
         throw Failure(description: EarlierReleases.problem(withLater: String(later.1)))
+      }
+      // Such a change cannot be undone, since the program's files may have any line ends.
+      if start.filter({ $0.isASCII && $0 != "\0" }).drop(while: \.isWhitespace).hasPrefix("byzsgd proposal") {
+        throw Failure(
+          description: "an editor or a mail program has changed its line ends or its encoding, or added a byte order "
+            + "mark; ask for it again in a zip archive")
       }
       throw Failure(
         description: "its first line is not '\(heading.dropLast())'; ask for a file of \(executableName) propose, "
@@ -110,7 +117,9 @@ extension Proposal {
     }
     let body = bytes.dropLast(checksumLine(of: []).count)
     guard bytes[body.endIndex...].elementsEqual(checksumLine(of: Array(body))) else {
-      throw Failure(description: "it is damaged or incomplete, since its checksum is wrong; ask for it again")
+      throw Failure(
+        description: "it is damaged or incomplete, since its checksum is wrong; ask for it again in a zip "
+          + "archive, in which no editor or mail program changes its line ends")
     }
     var entries: [String: ArraySlice<UInt8>] = [:]
     var rest = body.dropFirst(heading.utf8.count)

@@ -3,6 +3,7 @@ import ByzProtocol
 import ByzSystem
 import ByzText
 import ByzTopology
+import Foundation
 
 /// The public keys of the nodes of one site or host, as it sends them to the proposer:
 ///
@@ -26,26 +27,26 @@ package struct PublicKeyFile: Equatable {
 
 extension PublicKeyFile {
   init(at path: String) throws(Failure) {
-    let text: String
-    do {
-      text = String(decoding: try readNamedFile(path, atMost: Self.maxBytes), as: UTF8.self)
-    } catch {
+    let data: Data
+    do { data = try readNamedFile(path, atMost: Self.maxBytes) } catch {
       throw Failure(description: "cannot read \(path.sanitized): \(error)")
+    }
+    guard let text = String(validating: data, as: UTF8.self) else {
+      throw Failure(description: "\(path.sanitized) is not UTF-8 text; save the file with the encoding UTF-8")
     }
     try self.init(text: text, name: path.sanitized)
   }
 
   /// - Parameter name: the file's name, for errors.
   init(text: String, name: String) throws(Failure) {
-    let lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
-    guard text.hasPrefix(Self.heading) else {
+    let lines = zip(1..., text.wordsByLine).filter { !$1.isEmpty }
+    guard let first = lines.first?.1.joined(separator: " "), first.hasPrefix(Self.heading) else {
       throw Failure(
         description: "\(name):1: expected '\(Self.heading)SITE'; ask for the file that \(executableName) accept writes")
     }
-    self.init(site: String(lines[0].dropFirst(Self.heading.count)), keys: [:])
-    for (number, line) in zip(2..., lines.dropFirst()) where !line.isEmpty {
-      let words = line.split(separator: " ")
-      guard words.count == 2, let node = NodeID(words[0]), let key = PublicKey(String(words[1])) else {
+    self.init(site: String(first.dropFirst(Self.heading.count)), keys: [:])
+    for (number, words) in lines.dropFirst() {
+      guard words.count == 2, let node = NodeID(words[0]), let key = PublicKey(words[1]) else {
         throw Failure(description: "\(name):\(number): expected a node and its public key, and nothing else")
       }
       guard keys.updateValue(key, forKey: node) == nil else {

@@ -1,9 +1,12 @@
 import ByzRunStore
 import ByzSystem
+import ByzText
 import Foundation
 import Synchronization
 
 /// A web page that follows a run, for browsers on this host. Reads and draws only while a browser is connected.
+///
+/// All users of the host can reach its port, so each path begins with a secret.
 package final class LivePage: Sendable {
   private struct State {
     var run: RunHistory
@@ -14,13 +17,12 @@ package final class LivePage: Sendable {
     var shown: Int?
   }
 
-  /// Lets a browser detect that another run now has this address.
-  private let id = String(UInt64.random(in: .min ... .max), radix: 36)
+  let root = "/\((0..<16).map { _ in UInt8.random(in: .min ... .max) }.hexadecimal)/"
   private let state: Mutex<State>
   private let server = Mutex<WebServer?>(nil)
-  package var address: String { "http://localhost:\(server.withLock { $0?.port ?? 0 })/" }
+  package var address: String { "http://localhost:\(server.withLock { $0?.port ?? 0 })\(root)" }
 
-  /// Tried first, so that the page's address stays the same.
+  /// Tried first, so that a tunnel to the page can be set up in advance.
   private static let usualPort: UInt16 = 8710
   private static let refresh = Duration.seconds(1)
   /// How long a request waits for a change.
@@ -40,7 +42,10 @@ package final class LivePage: Sendable {
   }
 
   func response(to request: WebServer.Request) -> WebServer.Response {
-    switch request.path {
+    // The time of the comparison must not tell how much of the secret is right.
+    let difference = zip(request.path.utf8, root.utf8).reduce(0) { $0 | ($1.0 ^ $1.1) }
+    guard difference == 0, request.path.utf8.count >= root.utf8.count else { return .notFound }
+    switch request.path.dropFirst(root.count - 1) {
     case "/":
       let page = state.withLock { state in
         Self.update(&state)
@@ -49,7 +54,7 @@ package final class LivePage: Sendable {
           titled: state.run.topology.name,
           """
           <p id="state" role="status" class="screen">Connecting ...</p>\
-          <div id="parts" data-page="\(id)">\(state.fragments.map(\.element))</div>\(report.configuration)
+          <div id="parts">\(state.fragments.map(\.element))</div>\(report.configuration)
           """,
           script: #"<script src="page.js"></script>"#)
       }
@@ -72,7 +77,7 @@ package final class LivePage: Sendable {
         guard state.version != known || ContinuousClock.now > end else { return nil }
         state.shown = state.version
         return News(
-          page: id, version: state.version, isOver: state.run.summary != nil,
+          version: state.version, isOver: state.run.summary != nil,
           parts: state.fragments.map { [$0.id, $0.content.text] })
       }
       if let news, let data = try? JSONEncoder().encode(news) {
@@ -84,7 +89,6 @@ package final class LivePage: Sendable {
   }
 
   private struct News: Encodable {
-    let page: String
     let version: Int
     let isOver: Bool
     /// Pairs of id and HTML.
@@ -136,8 +140,6 @@ package final class LivePage: Sendable {
           const answer = await fetch("parts?" + version);
           if (!answer.ok) throw new Error(answer.statusText);
           const news = await answer.json();
-          // Another run may have the address now.
-          if (news.page !== parts.dataset.page) return location.reload();
           news.parts.forEach(show);
           for (const part of [...parts.children]) {
             if (news.parts.some(([id]) => id === part.id)) continue;

@@ -169,11 +169,12 @@ extension RunSummary {
   }
 
   /// The results of the final models, such as `accuracy 0.9612` and `loss 0.1295`, and the most that an honest worker
-  /// has spent on them.
+  /// has spent on them, and on all runs of its ledger.
   package var metricTexts: [String] {
     let epsilon = workers.filter(\.honest).compactMap(\.epsilon).max().map { String(format: "epsilon %.3f", $0) }
+    let total = workers.filter(\.honest).compactMap(\.ledgerEpsilon).max()
     return Evaluation.texts(accuracy: accuracy, loss: loss, metrics: metrics ?? [:], naming: classes ?? [])
-      + [epsilon].compactMap(\.self)
+      + [epsilon, total.map { String(format: "ledger total %.3f", $0) }].compactMap(\.self)
   }
 
   /// The workers that have shared how good the global model is on their own data.

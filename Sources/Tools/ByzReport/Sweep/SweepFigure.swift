@@ -58,14 +58,7 @@ struct SweepFigure {
       id: quantity.id, title: "\(name) by \(hasTime ? "time" : "step")",
       caption: "All combinations of the sweep, as the honest nodes measured them.",
       drawing: PanelGrid(panels: charts, legendTitle: legendTitle, legend: legend, footnote: key).drawing,
-      csv: CSV.text(rows.map { $0.map(Self.inert) }), isForPrint: true)
-  }
-
-  /// A field that no spreadsheet or terminal executes: the sweep may come from an untrusted source.
-  private static func inert(_ field: String) -> String {
-    if Double(field) != nil { return field }
-    let text = field.sanitized(atMost: 4_000)
-    return text.unicodeScalars.first.map("=+-@".unicodeScalars.contains) == true ? "'\(text)" : text
+      csv: CSV.text(rows.map { $0.map { $0.sanitized(atMost: 4_000) } }), isForPrint: true)
   }
 
   private var yAxis: Axis {

@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzRunStore
+import ByzSystem
 import Foundation
 import Synchronization
 
@@ -95,7 +96,9 @@ package struct EventFiles: Sendable {
   private mutating func file(of node: NodeID) throws -> FileHandle {
     if let file = files[node] { return file }
     let nodeDirectory = URL(filePath: "\(directory)/\(node)")
-    try FileManager.default.createDirectory(at: nodeDirectory, withIntermediateDirectories: true)
+    if let reason = makePrivateDirectory(RunDirectory.absolute(directory)) ?? makeDirectories(nodeDirectory.path) {
+      throw WriteFailure(path: directory, reason: reason)
+    }
     try Data(run.directory.path.utf8).write(to: URL(filePath: "\(directory)/\(Self.ownerName)"))
     // TensorBoard reads a directory's files in the order of their names, which start with a time.
     let name = String(format: "events.out.tfevents.%010d.%d.byzsgd", Int(Date().timeIntervalSince1970), getpid())

@@ -94,7 +94,7 @@ package struct TopologyReport {
           one example more or less makes no outcome more than \(factor) times as likely, except with probability delta.
         That holds for a site that has declared its size: \(executableName) ledger NAME --limit EPSILON --examples \
       COUNT.
-          The noise of any other site reveals its exact number of examples, and only their contents are protected.
+          The noise of any other site reveals a round number near its size, which one example can tip.
         This does not hide the time that a site takes, or what its program prints,
           and it protects a person with several examples less.
       """

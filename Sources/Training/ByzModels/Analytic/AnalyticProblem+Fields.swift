@@ -4,7 +4,7 @@ extension AnalyticProblem: WorkloadKind {
   private static let defaultValue = (dimension: 10, noise: 1.0, examples: 1_000)
 
   /// The maximum number of inputs in all examples of a logistic problem: 400 MB of floats.
-  private static let maxInputs = 100_000_000
+  package static let maxInputs = 100_000_000
 
   package static let keys = ["analytic", "dimension", "noise", "examples"]
   package static let hasData = false

@@ -1,6 +1,7 @@
 import ByzNumerics
 import ByzProtocol
 import ByzSchema
+import ByzSystem
 import ByzText
 import Foundation
 
@@ -31,6 +32,9 @@ package struct NeuralNetwork: Hashable, Sendable {
 
   /// The number of classes.
   package var classes: Int { Perceptron(architecture).classes }
+
+  /// The number of inputs of an example.
+  package var inputs: Int { tensors[0].fanIn }
 }
 
 extension NeuralNetwork: Workload {
@@ -143,18 +147,19 @@ extension NeuralNetwork: Workload {
     return NetworkEvaluator(
       model: Perceptron(architecture), dataset: examples, poison: run.targetedPoison,
       // In a node's own process, the evaluation runs in the background, and one thread is enough.
-      threads: run.common == nil ? 1 : ProcessInfo.processInfo.activeProcessorCount)
+      threads: run.common == nil ? 1 : HostLimits.current.processors)
   }
 
   /// The missing data files: workers need the training examples, servers the test set.
   package func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] {
     let training = Set(trainingPaths.map { $0 ?? dataPath })
     let test = Set(testPaths.map { $0 ?? dataPath })
-    return training.union(test).sorted().flatMap { path in
+    return training.union(test).sorted().compactMap { path in
+      guard isDirectory(path) else { return "data.path: there is no directory \(path)\(dataset.installationHint)" }
       let splits = MNIST.Split.allCases.filter { ($0 == .training ? training : test).contains(path) }
-      return MNIST.missingFiles(in: path, splits: splits).map {
-        "data.path: \(path)/\($0) does not exist, with or without .gz" + dataset.installationHint
-      }
+      let names = MNIST.missingFiles(in: path, splits: splits)
+      if names.isEmpty { return nil }
+      return "data.path: \(path) lacks \(names.listed(or: "and")), with or without .gz\(dataset.installationHint)"
     }
   }
 

@@ -109,9 +109,8 @@ struct HostDirectory {
 
   /// Creates the directory unless it exists. Only this user can open it.
   func make() throws(RunDirectoryFailure) {
-    var reason = makeDirectories(parentDirectory(of: path))
-    if reason == nil && mkdir(path, 0o700) != 0 && Errno.last != .fileExists { reason = Errno.last.description }
-    if let reason { throw RunDirectoryFailure(description: "cannot make the directory \(path): \(reason)") }
+    guard let reason = makePrivateDirectory(path) else { return }
+    throw RunDirectoryFailure(description: "cannot make the directory \(path): \(reason)")
   }
 
   /// Replaces the last launch by that of `order`, whose nodes are then down.

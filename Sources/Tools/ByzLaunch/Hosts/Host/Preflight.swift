@@ -65,15 +65,19 @@ package struct Preflight {
     return topology.model.missingFiles(trainingPaths: paths(of: .worker), testPaths: paths(of: .server))
   }
 
-  /// Errors in the Python files that `nodes` execute, a sentence each, after the field that names the file. Starts
-  /// Python if they contain functions.
-  package static func problemsOfCode(for nodes: [NodeID], in topology: Topology) -> [String] {
-    let unreadable = topology.code(of: nodes).flatMap { file in
+  /// Python files that `nodes` execute and cannot read here, a sentence each, after the field that names the file.
+  package static func missingCode(for nodes: [NodeID], in topology: Topology) -> [String] {
+    topology.code(of: nodes).flatMap { file in
       file.source.adviceOnScripts.map { [$0] }
         ?? file.source.mainFiles.compactMap { path in
           access(path, R_OK) == 0 ? nil : "\(file.field): \(path): \(Errno.last)"
         }
     }
+  }
+
+  /// As `missingCode`, with the errors in those files. Starts Python if they contain functions.
+  package static func problemsOfCode(for nodes: [NodeID], in topology: Topology) -> [String] {
+    let unreadable = missingCode(for: nodes, in: topology)
     guard unreadable.isEmpty else { return unreadable }
     let rules =
       nodes.contains(where: topology.callsRule) ? [topology.aggregation.rule].compactMap { CustomFunction($0) } : []

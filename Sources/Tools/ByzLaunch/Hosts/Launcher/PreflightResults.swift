@@ -33,11 +33,14 @@ package struct PreflightResults: CustomStringConvertible {
   package var description: String {
     let hasPython = reports.contains { $0.report.python != nil }
     var rows = [["host", hasPython ? "Python" : "", "state"]]
+    var firstHosts: [[String]: String] = [:]
     for (host, report) in reports {
       let state =
         report.isComplete
         ? "ready" : "no error in \(PreflightReport.maxMilliseconds / 1000) s; the preflight check was cut short"
-      for (index, text) in (report.allProblems.isEmpty ? [state] : report.shownProblems).enumerated() {
+      let problems = firstHosts[report.allProblems].map { ["the same as \($0)"] } ?? report.shownProblems
+      firstHosts[report.allProblems] = firstHosts[report.allProblems] ?? host.name
+      for (index, text) in (report.allProblems.isEmpty ? [state] : problems).enumerated() {
         rows.append((index == 0 ? [host.name, report.python?.sanitized ?? ""] : ["", ""]) + [text])
       }
     }

@@ -17,17 +17,20 @@ package enum RemoteShell: Equatable {
     case .ssh(let command):
       // The options of the user come first: ssh uses the first value of an option, but the last of a flag.
       ["/bin/sh", "-c", "exec \(command) \"$@\"", "ssh", "-T"] + Self.withoutForwarding
-        + ["BatchMode=yes", "ConnectTimeout=10", "ServerAliveInterval=15", "ServerAliveCountMax=3"].flatMap {
-          ["-o", $0]
-        }
-        + ["--", host, Self.line(running: arguments)]
+        + Self.sshOptions.flatMap { ["-o", $0] } + ["--", host, Self.line(running: arguments)]
     case .slurm(let options):
       // All nodes share the host's processors, also with other job steps. srun uses the last value of an option.
       ["/bin/sh", "-c", "exec \(Self.srun) --nodelist=\(host.shellQuoted) \(options) \"$@\"", "srun"] + arguments
     }
   }
 
-  private static let srun = "srun --nodes=1 --ntasks=1 --overlap --cpu-bind=none --job-name=byzsgd"
+  /// ssh refuses a command if its configuration has another one.
+  private static let sshOptions = [
+    "BatchMode=yes", "ConnectTimeout=10", "ServerAliveInterval=15", "ServerAliveCountMax=3", "RemoteCommand=none",
+  ]
+
+  /// With `SLURM_GPUS`, each step would ask for all GPUs of the job. Without it, a step gets those of its host.
+  private static let srun = "env -u SLURM_GPUS srun --nodes=1 --ntasks=1 --overlap --cpu-bind=none --job-name=byzsgd"
 
   /// A line that runs `arguments` in any login shell.
   ///

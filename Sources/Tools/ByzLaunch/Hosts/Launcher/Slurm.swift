@@ -50,31 +50,20 @@ package struct Allocation {
     guard !names.isEmpty else {
       throw Failure(description: "scontrol shows no hosts for the allocation '\(list.sanitized)'")
     }
-    hosts = try names.map { Host(name: $0, address: try Self.address(of: $0)) }
+    hosts = names.map { Host(name: $0, address: Self.address(of: $0) ?? $0) }
   }
 
-  private static func address(of name: String) throws -> String {
-    let text = try scontrol("show", "node", name)
-    let key = "NodeAddr="
-    guard let word = text.split(whereSeparator: \.isWhitespace).first(where: { $0.hasPrefix(key) }),
-      word.count > key.count
-    else { throw Failure(description: "scontrol show node \(name.sanitized) printed no NodeAddr") }
-    return String(word.dropFirst(key.count))
+  /// Nil if Slurm does not tell, as with `PrivateData=nodes`.
+  private static func address(of name: String) -> String? {
+    (try? scontrol("show", "node", name))?.firstMatch(of: /\bNodeAddr=(\S+)/).map { String($0.1) }
   }
 
   private static func scontrol(_ arguments: String...) throws -> String {
-    let process = Process()
-    let output = Pipe()
-    process.executableURL = URL(filePath: "/usr/bin/env")
-    process.arguments = ["scontrol"] + arguments
-    process.standardOutput = output
-    try process.run()
-    let data = try output.fileHandleForReading.readToEnd() ?? Data()
-    process.waitUntilExit()
-    guard process.terminationReason == .exit, process.terminationStatus == 0 else {
-      throw Failure(description: "scontrol \(arguments.joined(separator: " ").sanitized) failed")
+    let result = try ChildProcess.run(["scontrol"] + arguments)
+    guard result.exitReason == .exited(0) else {
+      throw Failure(description: "scontrol \(arguments.joined(separator: " ")) failed: \(result.errors)".sanitized)
     }
-    return String(decoding: data, as: UTF8.self)
+    return result.output
   }
 }
 
