@@ -92,7 +92,8 @@ extension Field {
   /// One of `options`, by name in any letter case; nil if nothing is given, and after an error.
   package func choice<Choice>(of options: [(name: String, choice: Choice)]) -> Choice? {
     guard let name = text() else { return nil }
-    if let option = options.first(where: { $0.name == name.lowercased() }) { return option.choice }
+    // In Python, None asks for the default. In `security`, it would switch the protection off.
+    if name != "None", let option = options.first(where: { $0.name == name.lowercased() }) { return option.choice }
     let names = options.map(\.name)
     let possible = names.count == 1 ? "only '\(names[0])' is available" : "must be \(names.listed(or: "or"))"
     return fail("\(possible), not '\(name.shown())'")

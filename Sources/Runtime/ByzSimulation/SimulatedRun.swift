@@ -27,6 +27,7 @@ package final class SimulatedRun {
   private var finalModels: [NodeID: Vector] = [:]
   /// The errors that have ended nodes.
   package private(set) var failures: [NodeID: String] = [:]
+  private var shownReasons: Set<String> = []
   private let showProgress: () -> Void
   private var now = VirtualTime.start
   private let common = CommonExamples()
@@ -188,14 +189,14 @@ package final class SimulatedRun {
     }
   }
 
-  /// Ends the run if it cannot complete without `node`. Otherwise shows why an honest node ended.
+  /// Ends the run if it cannot complete without `node`. Otherwise shows why an honest node ended, once for each reason.
   private func judge(_ node: NodeID) throws {
     let nodeOutcomes = Dictionary(
       uniqueKeysWithValues: topology.quorums.nodeIDs.map {
         ($0, NodeOutcome(nodeOutcome(of: $0), hasFailed: failures[$0] != nil))
       })
     if [.diverged, .failed].contains(RunResult(nodeOutcomes, in: topology).outcome) { throw Stop() }
-    if topology.isHonest(node), let reason = nodeOutcomes[node]?.reason {
+    if topology.isHonest(node), let reason = nodeOutcomes[node]?.reason, shownReasons.insert(reason).inserted {
       display.show(
         "\(node) ended at step \(records[node]?.step ?? 0): \(reason.sanitized(atMost: NodeOutcome.maxReasonLength))")
     }

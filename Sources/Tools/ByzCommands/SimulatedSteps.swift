@@ -1,3 +1,4 @@
+import ByzRunStore
 import ByzSystem
 import ByzText
 import ByzTopology
@@ -11,7 +12,8 @@ package func requireSimulable(_ steps: Int, of field: String) throws {
     steps <= maxSimulatedSteps, "\(field): a simulated run has at most \(maxSimulatedSteps) steps, not \(steps)")
 }
 
-/// - Throws: `UsageFailure` if `topology`, from the file at `path`, has too many steps or cannot fit into this process.
+/// - Throws: `UsageFailure` if `topology`, from the file at `path`, has too many steps, cannot fit into this process,
+///   or has an unusable initial model.
 package func requireSimulable(_ topology: Topology, at path: String?) throws {
   let prefix = path.map { "\($0): " } ?? ""
   try requireSimulable(topology.training.steps, of: "\(prefix)training.steps")
@@ -20,4 +22,5 @@ package func requireSimulable(_ topology: Topology, at path: String?) throws {
     topology.simulationBytes <= available,
     "\(prefix)the simulation needs about \(byteSize(topology.simulationBytes)) of memory, and can get "
       + "\(byteSize(available)); use fewer workers, parameters or examples in a batch, or launch the run")
+  if topology.isDescribed { try checkingUsage { try InitialModel(of: topology).checkFit() } }
 }

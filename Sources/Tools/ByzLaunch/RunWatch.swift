@@ -280,7 +280,8 @@ struct RunWatch {
       }
     }
     let log = directory.log(of: node)
-    let lines = directory.lastLines(ofLogOf: node)
+    // After the fatal line, they would only be the end of a backtrace.
+    let lines = nodeExit.isAbort && reason != nil ? "" : directory.lastLines(ofLogOf: node)
     return "\(node) \(nodeExit) at step \(step)\(reason.map { ": \($0.sanitized)" } ?? "")"
       + (lines.isEmpty ? "" : "; the last lines of \(RunDirectory.shown(log)):\(lines)")
   }

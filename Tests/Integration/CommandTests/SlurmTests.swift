@@ -25,6 +25,7 @@ import Testing
       "srun",
       """
       echo "$*" >>'\(directory.path)/srun.txt'
+      [ -z "$SLURM_GPUS" ] || { echo 'this host has fewer GPUs than the job' >&2; exit 1; }
       while case "$1" in --*) true ;; *) false ;; esac; do
         case "$1" in --nodelist=*) HOME='\(directory.path)/'"${1#--nodelist=}"; export HOME; mkdir -p "$HOME" ;; esac
         shift
@@ -48,7 +49,9 @@ import Testing
 
   private func start(_ arguments: [String], job: Int?, restarts: Int = 0) throws -> Running {
     let path = ProcessInfo.processInfo.environment["PATH"] ?? "/usr/bin:/bin"
-    let variables = job.map { ["SLURM_JOB_ID=\($0)", "SLURM_JOB_NODELIST=n[1-3]", "SLURM_RESTART_COUNT=\(restarts)"] }
+    let variables = job.map {
+      ["SLURM_JOB_ID=\($0)", "SLURM_JOB_NODELIST=n[1-3]", "SLURM_RESTART_COUNT=\(restarts)", "SLURM_GPUS=6"]
+    }
     return try Running(
       ["-C", directory.path, "-u", "SLURM_JOB_ID", "PATH=\(directory.path):\(path)"] + (variables ?? []) + [
         Program.path
@@ -95,6 +98,14 @@ import Testing
       let files = RunFiles(path: "\(directory.path)/runs/\(runs[0])")
       #expect(runs.count == 1 && files.hasResumedServer == (restarts > 0))
     }
+  }
+
+  /// With `PrivateData=nodes`, only operators can look at a node.
+  @Test func aHostWithoutAKnownAddressIsReachedByName() throws {
+    try addProgram("scontrol", #"[ "$2" = hostnames ] && echo localhost"#)
+    let result = try launch(
+      inAllocation: true, "--port", "\(freePorts(1)[0])", "--set", "servers={count: 1}", "--set", "faults={}")
+    #expect(result.status == 0, "\(result.errors)")
   }
 
   @Test func aWholeRun() throws {

@@ -37,6 +37,25 @@ import Testing
     #expect(resumed.errors.contains("examples/houses/data\n"))
   }
 
+  @Test func columnsAreReadByName() throws {
+    func loss(_ name: String, change: (String) -> String) throws -> Double? {
+      for file in ["test"] + (0..<4).map({ "worker-\($0)" }) {
+        let text = try Repository.text(of: "topologies/examples/houses/data/\(file).csv")
+        try directory.write(change(text), to: "\(name)/\(file).csv")
+      }
+      let run = RunFiles(path: directory["\(name)/run"])
+      _ = try houses("simulate", topology, "--set", "data.path=\(directory[name])", "--run-directory", run.path)
+      return try? run.summary().loss
+    }
+    let clean = try #require(try loss("clean") { $0 })
+    let german = try loss("german") { text in
+      let rows = text.split(separator: "\n").map { $0.split(separator: ",").reversed().joined(separator: ";") }
+      return "\u{FEFF}" + rows.joined(separator: "\r\n").replacing(".", with: ",")
+    }
+    #expect(german == clean)
+    #expect(try loss("renamed") { $0.replacing("price", with: "rent") } == nil)
+  }
+
   @Test func aSandboxIsRefused() throws {
     for result in try [houses("try", "--sandbox"), houses("simulate", topology, "--sandbox")] {
       #expect(result.status == 64)

@@ -102,7 +102,7 @@ import Testing
     ("--set training.stepz=3", "--set training.stepz=3: training.stepz: unknown key; did you mean 'steps'?"),
     ("--fault worker-7=reversed", "faults.worker-7: there is no worker-7; there are worker-0 to worker-6"),
     ("--fault worker-1=revesred", "there is no fault 'revesred'"),
-    ("--set data.path=/nowhere", "/nowhere/train-images-idx3-ubyte does not exist"),
+    ("--set security=curve", "security"),
     ("--set training.aggregation=mean", "training.aggregation"),
   ])
   func refusesABadTopology(option: String, message: String) throws {
@@ -112,6 +112,21 @@ import Testing
       #expect(result.status == 64)
       #expect(result.output.isEmpty)
       #expect(result.errors.contains(message), "\(result.errors)")
+    }
+  }
+
+  @Test(arguments: [
+    (["data.path=/nowhere"], "there is no directory /nowhere"), (["initial_model=/nowhere"], "initial_model"),
+    (["model={python: /nowhere.py}", "data=null", "faults=null"], "/nowhere.py"),
+    (["model={analytic: quadratic, dimension: 1e9}", "data=null", "workers.count=1000"], "memory"),
+  ])
+  func allCommandsRefuseWhatTheHostLacks(assignments: [String], message: String) throws {
+    let directory = TemporaryDirectory()
+    for command in ["check", "launch", "simulate"] {
+      let options =
+        assignments.flatMap { ["--set", $0] } + (command == "check" ? [] : ["--run-directory", directory.path])
+      let result = try Running([command, mnist] + options).wait()
+      #expect(result.status == 64 && result.errors.contains(message), "\(command): \(result.errors)")
     }
   }
 
@@ -184,7 +199,7 @@ import Testing
     let some = try Program.run("faults", "mimic", "reversed")
     #expect(some.output.hasPrefix("mimic\n  A worker copies "))
     #expect(some.output.contains("\n\nreversed\n  A server or worker "))
-    #expect(some.output.contains("scale (default: 100)"))
+    #expect(some.output.contains("scale (default: 100; "))
     #expect(some.output.split(separator: "\n").filter { $0.count > 80 } == [])
     let unknown = try Program.run("faults", "mimick")
     #expect(
@@ -209,7 +224,7 @@ import Testing
     #expect(result.output == document)
   }
 
-  /// A node with its own data path may have the data on another host, so only that node checks it.
+  /// A node of a site may have its data on another host, so only that node checks them.
   @Test func dataOfAnotherHostAreNotChecked() throws {
     let directory = TemporaryDirectory()
     let topology = try directory.write(
@@ -219,14 +234,16 @@ import Testing
       servers: {nodes: [{id: server-0, address: "ipc://server-0"}]}
       workers: {nodes: [{id: worker-0, data: /nowhere}, {id: worker-1}, {id: worker-2}]}
       """, to: "t.yaml")
-    #expect(try Program.run("check", topology).status == 0)
+    #expect(try Program.run("check", topology).status == 64)
+    let remote = "servers.nodes=[{id: server-0, address: 'tcp://192.0.2.1:7000'}]"
+    #expect(try Program.run("check", topology, "--set", remote).status == 0)
     for arguments in [
       ["node", "worker-0", topology, "--run-directory", "\(directory.path)/run"], ["launch", topology],
     ] {
       let result = try Running(arguments).wait()
       // A node's data may not be mounted yet.
       #expect(result.status == (arguments[0] == "node" ? 75 : 64))
-      #expect(result.errors.contains("/nowhere/"), "\(result.errors)")
+      #expect(result.errors.contains("no directory /nowhere"), "\(result.errors)")
     }
   }
 }

@@ -192,8 +192,9 @@ import Testing
       "launch", topology, "--run-directory", run, "--page", "--metrics", "\(metrics)", "--tensorboard", directory.path,
     ])
     #expect(launch.waits(for: "page: http://localhost:") && launch.waits(for: "/\n"))
-    let port = try #require(launch.seen.firstMatch(of: /page: http:\/\/localhost:(\d+)\//).flatMap { Int($0.1) })
-    #expect(isAnswered("/", at: port))
+    let address = try #require(launch.seen.firstMatch(of: /page: http:\/\/localhost:(\d+)(\S+)/))
+    let port = try #require(Int(address.1))
+    #expect(isAnswered(String(address.2), at: port) && !isAnswered("/", at: port))
     for (node, port) in [("server-0", metrics), ("worker-0", metrics + 100)] {
       // A node opens its port before it writes its first file.
       #expect(

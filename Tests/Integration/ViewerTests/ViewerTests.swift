@@ -18,8 +18,8 @@ import Testing
     let port = try freePorts(1)[0]
     let page = try Running(["report", "--page", run, "--port", "\(port)"])
     defer { page.process.terminate() }
-    #expect(page.waits(for: "http://localhost:\(port)/"))
-    let live = try Viewers.pageInBrowser("http://localhost:\(port)/")
+    #expect(page.waits(for: "http://localhost:\(port)/") && page.waits(for: "/\n"))
+    let live = try Viewers.pageInBrowser(String(try #require(page.seen.firstMatch(of: /http:\S+/)).0))
     // The script of the page adds this text after its first update.
     #expect(live.contains("The run has ended."))
     for shown in [live, try Viewers.pageInBrowser("file://\(report)")] {

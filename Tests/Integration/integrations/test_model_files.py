@@ -49,7 +49,7 @@ def official_hashes(path):
 
     def hash_of(names):
         state = hashlib.blake2b(b"\xff" * 4, digest_size=32)
-        for key in sorted(metadata.keys() - {"added", "crc32"}):
+        for key in sorted(metadata.keys() - {"added", "crc32", "format"}):
             state.update(texts("metadata", key, metadata[key]))
         for name in sorted(names):
             tensor = tensors[name]
@@ -192,3 +192,31 @@ def test_a_model_passes_from_a_file_through_a_run_to_another_site():
     assert results["measurements"][0]["global"]["accuracy"] > 0.95
     assert [results["model_hash"], results["hash_of_all_tensors"]] == printed_hashes(whole)
     assert printed_hashes(evaluated) == printed_hashes(whole)
+
+
+def test_the_libraries_of_hugging_face_load_an_export():
+    import accelerate.utils
+    import transformers
+
+    sizes = "vocab_size=8, hidden_size=4, intermediate_size=4, num_hidden_layers=1, num_attention_heads=1"
+    pathlib.Path("program.py").write_text(f"""
+import byzsgd, torch, transformers
+
+def model():
+    return transformers.BertForSequenceClassification(transformers.BertConfig({sizes}))
+
+if __name__ == "__main__":
+    examples = torch.arange(64).reshape(16, 4) % 8, torch.arange(16) % 2
+    byzsgd.train(model, lambda output, y: torch.nn.functional.cross_entropy(output.logits, y), lambda _: examples)
+""")
+    topology = "model: {python: program.py}\ntraining: {steps: 2}\nservers: {count: 1}\nworkers: {count: 1}\n"
+    pathlib.Path("run.yaml").write_text(topology)
+    command("simulate run.yaml --run-directory run")
+    os.mkdir("saved")
+    command("export run saved/model.safetensors")
+    runpy.run_path("program.py")["model"]().config.save_pretrained("saved")
+    expected = safetensors.torch.load_file("saved/model.safetensors")
+    module = transformers.BertForSequenceClassification.from_pretrained("saved")
+    for loaded in module.state_dict(), accelerate.utils.load_state_dict("saved/model.safetensors"):
+        assert loaded.keys() == expected.keys()
+        assert all(torch.equal(loaded[name], expected[name]) for name in expected)

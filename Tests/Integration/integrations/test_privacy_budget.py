@@ -221,6 +221,22 @@ def test_a_new_run_in_the_same_directory_has_its_own_account(tmp_path, start, st
     assert "worker-0: 1 gradients" in Ledger(str(tmp_path / "ledger")).statement()
 
 
+def test_a_second_run_names_what_both_have_spent(tmp_path):
+    first, second = [last_answer(tmp_path, range(3), "new", state) for state in "ab"]
+    assert first["ledger_epsilon"] == first["epsilon"] == second["epsilon"]
+    assert second["ledger_epsilon"] == pytest.approx(last_answer(tmp_path, range(6), "new", "c", "other")["epsilon"])
+
+
+def test_the_noise_does_not_tell_the_exact_number_of_examples(tmp_path):
+    def epsilon(count):
+        program = classifier(data=(torch.randn(count, 4), torch.arange(count) % 3))
+        with private_node(program, tmp_path / f"ledger-{count}", {"noise": 1}, steps=10) as node:
+            node.begin_gradient(node.start(), 0)
+            return node.answer()["epsilon"]
+
+    assert epsilon(97) == epsilon(98) == epsilon(104) != epsilon(200)
+
+
 def test_a_worker_without_its_ledger_never_reports_a_total_again(tmp_path):
     last_answer(tmp_path, [0], "new")
     last_answer(tmp_path, [0], "new", state="another run", ledger="other")

@@ -496,21 +496,28 @@ class TestRestarts:
 
 
 class Devices(unittest.TestCase):
-    def test_nodes_have_different_gpus(self):
-        def chosen(node, visible, devices="/none"):
-            environment = {"BYZSGD_NODE": node, **({"CUDA_VISIBLE_DEVICES": visible} if visible is not None else {})}
-            process.choose_gpu(environment, devices)
-            return environment.get("CUDA_VISIBLE_DEVICES")
+    def chosen(self, node, visible, devices="/none", index=0):
+        environment = {"BYZSGD_NODE": node, **({"BYZSGD_LOCAL_INDEX": str(index)} if node else {})}
+        environment |= {} if visible is None else {"CUDA_VISIBLE_DEVICES": visible}
+        process.choose_gpu(environment, devices)
+        return environment.get("CUDA_VISIBLE_DEVICES")
 
-        self.assertEqual([chosen(node, "4,5,6") for node in ("worker-0", "worker-4", "server-0")], ["4", "5", "6"])
-        self.assertEqual(
-            [chosen("worker-1", "4"), chosen("worker-1", ""), chosen("", "4,5"), chosen("worker-1", None)],
-            ["4", "", "4,5", None],
-        )
+    def test_the_nodes_of_a_host_have_different_gpus(self):
+        assert [self.chosen("worker-6", "4,5,6", index=index) for index in (0, 4)] == ["4", "5"]
+        assert self.chosen("server-0", "4,5,6") == "6"
+        assert [self.chosen("worker-1", visible, index=1) for visible in ("4", "", None)] == ["4", "", None]
+        assert self.chosen("", "4,5") == "4,5"
+
+    def test_the_list_ends_at_its_first_invalid_entry(self):
+        assert self.chosen("worker-2", "0,1,", index=2) == "0"
+        assert self.chosen("worker-2", "0,-1,1", index=2) == "0,-1,1"
+
+    def test_only_devices_that_the_node_can_open_count(self):
         with tempfile.TemporaryDirectory() as directory:
-            for name in "ab":
+            for name in "nvidia2", "nvidia5", "nvidiactl":
                 os.mkdir(os.path.join(directory, name))
-            self.assertEqual([chosen(f"worker-{index}", None, directory) for index in range(3)], ["0", "1", "0"])
+            os.symlink("forbidden", os.path.join(directory, "nvidia0"))
+            assert [self.chosen("worker-0", None, directory, index) for index in range(3)] == ["0", "1", "0"]
 
 
 def outside(run, step, _):

@@ -1,7 +1,6 @@
 """What other nodes can know of a worker's random numbers."""
 
 import random
-import sys
 
 import numpy as np
 import pytest
@@ -99,17 +98,13 @@ def test_poisson_sampling_is_not_repeated(tmp_path):
     assert len({drawn(counting(body), tmp_path, reproducible=False) for _ in range(2)}) == 2
 
 
-@pytest.mark.parametrize("seeds", [True, False])
-def test_a_seed_beside_opacus_is_a_warning(tmp_path, seeds):
+def test_a_seed_after_join_does_not_repeat_the_noise(tmp_path):
     def body(*arguments):
-        sys.modules["opacus"] = sys
-        if seeds:
-            torch.manual_seed(1)
+        torch.manual_seed(1)
         drawing(*arguments)
 
-    with Node(counting(body), state=str(tmp_path), reproducible=False) as node:
-        node.gradient(COMMON)
-        assert ("can subtract the noise of Opacus" in node.printed()) == seeds
+    first, again = [drawn(counting(body), tmp_path, reproducible=False) for _ in range(2)]
+    assert first[0][0] == again[0][0] and are_unrelated(first[1], again[1])
 
 
 @pytest.mark.parametrize("loads", [True, False])

@@ -317,6 +317,12 @@ def test_a_sample_of_the_proposer_does_not_replace_the_sites_data(loose, site):
     assert "there is no directory" in loose("evaluate model.safetensors topology.yaml --data mistyped", 64)
 
 
+def test_a_missing_data_file_is_not_blamed_on_the_sandbox(loose, site):
+    loose.write_program("open('visits.csv')")
+    message = site.trial(status=1)
+    assert "No such file or directory: 'visits.csv'" in message and "Its sandbox" not in message
+
+
 def test_only_the_site_grants_more(loose, site):
     site.write("../models/weights", "")
     with socket.create_server(("127.0.0.1", 0)) as port:

@@ -58,6 +58,8 @@ def assert_is_certified_as_before(user, topology):
         verdict = json.loads(user.run(f"verify {model} {topology} --json"))
         for field in "outcome", "model_hash", "topology_digest", "signed_by", "terms":
             assert verdict.get(field) == expected.get(field)
+    verdict = json.loads(user.run(f"verify model.safetensors {expected['topology_digest']} --json"))
+    assert (verdict["outcome"], verdict["signed_by"]) == (expected["outcome"], expected["signed_by"])
 
 
 def assert_has_continued(user, steps, run="run"):

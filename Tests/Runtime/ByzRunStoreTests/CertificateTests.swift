@@ -73,10 +73,24 @@ import Testing
     let check = try check(honest, certificate(genuine + [signature(by: 4, of: hostile)]))
     #expect(check.outcome == .certified)
     #expect(check.signedBy == ["server-0", "server-1", "server-2", "server-3"])
-    #expect(check.text(tolerating: 1).contains("invalid signatures: server-4"))
+    #expect(check.text.contains("invalid signatures: server-4"))
     #expect(try !ExportedFile(path: path).text().contains("has a certificate"))
     #expect(try ExportedFile(path: path).text(isCertified: false).contains("too few signatures"))
     #expect(try ExportedFile(path: path).modelHash() == topology.hash(ofModel: honest))
+  }
+
+  @Test func theDigestVouchesForTheKeysAndTheirNumber() throws {
+    func check(_ model: Vector, _ certificate: Certificate) throws -> CertificateCheck {
+      try ExportedFile.write(model, of: topology, certificate: certificate, to: path)
+      return CertificateCheck(ofFileAt: path, digest: topology.digest)
+    }
+    #expect(try check(honest, certificate(genuine)).outcome == .certified)
+    #expect(try check(honest, certificate(Array(genuine.prefix(3)))).reason.hasSuffix("and 4 are needed"))
+    #expect(try check(hostile, certificate(genuine)).outcome == .notCertified)
+    let alone = Certificate(
+      run: topology.digest, settings: "servers 1 0\nkey server-4 \(run.key(of: .server(4)).publicKey)\n", generation: 0,
+      signatures: [.server(4): signature(by: 4, of: hostile).signature])
+    #expect(try check(hostile, alone).outcome == .notCertified)
   }
 
   @Test func removedSignaturesAreMissed() throws {
@@ -151,7 +165,7 @@ import Testing
     let check = CertificateCheck(ofFileAt: path, in: topology)
     #expect(check.outcome == .partlyCertified)
     #expect(check.exitStatus == 7)
-    #expect(check.text(tolerating: 1).contains("'tied'"))
+    #expect(check.text.contains("'tied'"))
   }
 
   @Test func aPartnerCannotDisplaceOthersSignatures() throws {

@@ -25,8 +25,8 @@ import Testing
   @Test func thisVersionAcceptsIt() throws {
     let check = check(in: try topology())
     #expect(check.outcome == .certified, "\(check.reason)")
-    #expect(check.text(tolerating: 1).contains("topology digest: \(Self.digest)\n"))
-    #expect(check.text(tolerating: 1).contains("sites: alpha, beta, delta, gamma\n"))
+    #expect(check.text.contains("topology digest: \(Self.digest)\n"))
+    #expect(check.text.contains("sites: alpha, beta, delta, gamma\n"))
   }
 
   @Test(arguments: [
@@ -47,5 +47,15 @@ import Testing
     let forged = SignedRun().key(of: .server(0)).publicKey
     let edited = try Topology(yaml: original.replacing("\(key)", with: "\(forged)"), file: "topology.yaml")
     #expect(check(in: edited).reason.hasPrefix("the certificate is of a run whose topology has the digest"))
+  }
+
+  @Test func theDigestAloneIsEnough() throws {
+    let digest = try #require([UInt8](hexadecimal: Self.digest))
+    let check = CertificateCheck(ofFileAt: "\(Self.directory)/model.safetensors", digest: digest)
+    #expect(check.outcome == .certified, "\(check.reason)")
+    #expect(check.signedBy == self.check(in: try topology()).signedBy)
+    #expect(!check.text.contains("alpha"))
+    let other = CertificateCheck(ofFileAt: "\(Self.directory)/model.safetensors", digest: digest.reversed())
+    #expect(other.outcome == .notCertified)
   }
 }

@@ -53,7 +53,6 @@ import Testing
     ("two\nlines", "\"two\nlines\""), ("two\r\nlines", "\"two\r\nlines\""), ("\"", "\"\"\"\""), ("größe 🦉", "größe 🦉"),
   ])
   func quoting(text: String, field: String) {
-    #expect(CSV.field(text) == field)
     #expect(CSV.text([[text, "x"], []]) == "\(field),x\n\n")
   }
 
@@ -229,6 +228,14 @@ import Testing
         \end{tabular}
 
         """#)
+  }
+
+  @Test func labelsStayTextInSpreadsheetsAndLaTeX() throws {
+    let labels = ["=1+1", "[a]", "*b"].map { "'\($0)': {name: x}" }.joined(separator: ", ")
+    let grid = try grid("{training.aggregation: [mda, median], label: {\(labels)}}")
+    let table = SweepTable(try rows(of: grid), of: grid)
+    #expect(table.text(as: .csv).contains("\n'=1+1,"))
+    #expect(table.text(as: .latex).contains("\n{[}a] &") && table.text(as: .latex).contains("\n{*}b &"))
   }
 
   @Test(arguments: [

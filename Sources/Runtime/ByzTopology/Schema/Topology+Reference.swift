@@ -128,7 +128,7 @@ extension Topology {
     switch type {
     case .text("integer"): return ["an integer from \(plain(schema["minimum"])) to \(plain(schema["maximum"]))"]
     case .text("number"):
-      let low = schema["exclusiveMinimum"].map { "above \(plain($0))" } ?? "from \(plain(schema["minimum"]))"
+      let low = schema["exclusiveMinimum"].map { "above \(plain($0)), up" } ?? "from \(plain(schema["minimum"]))"
       let high = schema["exclusiveMaximum"].map { "below \(plain($0))" } ?? plain(schema["maximum"])
       return ["a number \(low) to \(high)"]
     case .text("array"): return ["a list" + keys(of: schema["items"], after: "of mappings with the keys")]

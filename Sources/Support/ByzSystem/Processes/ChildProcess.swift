@@ -205,7 +205,9 @@ package func lastLines(ofLog path: String, beneath root: String? = nil) -> Strin
 package func fatalLine(ofLog path: String, beneath root: String, from offset: Int) -> String? {
   let marks = ["Fatal error", "Precondition failed", "Assertion failed", "terminate called", "FATAL ERROR"]
   let lines = finalLines(ofLog: path, beneath: root, from: offset)
-  let line = lines.last { marks.contains(where: $0.contains) } ?? lines.last { $0.contains("Program crashed") }
+  // Swift's backtrace begins there, and may quote any memory.
+  let crash = lines.lastIndex { $0.contains("Program crashed") }
+  let line = lines.prefix(crash ?? .max).last { marks.contains(where: $0.contains) } ?? crash.map { lines[$0] }
   return line.map(String.init)
 }
 

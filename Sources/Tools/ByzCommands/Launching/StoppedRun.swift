@@ -30,6 +30,7 @@ struct StoppedRun {
       "--from-start is only for a run on this host; launch a new run instead")
     try checkingUsage { try options.hosts.check(over: record?.shell) }
     let overrides = options.overrides
+    try overrides.fields.checkForRealRun()
     let wanted =
       try path.map { try overrides.read($0, assuming: topology.keptFields) }
       ?? checkingUsage {

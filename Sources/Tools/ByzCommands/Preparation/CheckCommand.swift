@@ -72,14 +72,15 @@ struct CheckCommand: Command {
     return problems
   }
 
-  /// Accepts a topology that lacks only keys: organisations check it before they create keys.
+  /// Accepts a topology for several hosts that lacks only keys: organisations check it before they create keys.
   private func read(_ path: String) throws -> Topology {
     do {
       return try overrides.read(path)
     } catch {
       let draft = try? TopologyDraft(
         file: path, overriding: overrides.fields.assignments, faults: overrides.faults)
-      guard let read = draft?.topology, read.nodes.values.contains(where: { $0.publicKey == nil }) else { throw error }
+      guard let read = draft?.topology, read.namesOtherHosts, read.nodes.values.contains(where: { $0.publicKey == nil })
+      else { throw error }
       return read.placing([:], security: .curve)
     }
   }

@@ -9,7 +9,7 @@ extension FaultsCommand {
     let groups = FaultCatalogue.groups.flatMap { group in
       ["## \(group.title)", group.introduction.wrapped(to: pageWidth)] + group.faults.map(section)
     }
-    let shared = FaultCatalogue.sharedParameters.map { "`\($0.name)`: \($0.explanation)" }
+    let shared = FaultCatalogue.sharedParameters.map { "`\($0.name)` (\($0.rangeText ?? "any")): \($0.explanation)" }
     let end = [accomplices, bullets(shared), "`byzsgd faults --markdown` generates this page."]
     return ([introduction] + groups + end).joined(separator: "\n\n")
   }
@@ -17,8 +17,9 @@ extension FaultsCommand {
   private static func section(on fault: FaultDescription) -> String {
     let sharedNames = FaultCatalogue.sharedParameters.map(\.name)
     let own = fault.parameters.filter { !(sharedNames + ["from", "until"]).contains($0.name) }
-    let shared = fault.parameters.filter { sharedNames.contains($0.name) }.map { "`\($0.name)`\($0.defaultNote)" }
-    var items = own.map { "`\($0.name)`\($0.defaultNote): \($0.explanation)" }
+    let shared = fault.parameters.filter { sharedNames.contains($0.name) }
+      .map { "`\($0.name)`\($0.note(withRange: false))" }
+    var items = own.map { "`\($0.name)`\($0.note()): \($0.explanation)" }
     if !shared.isEmpty { items.append("[Shared](#shared-parameters): \(shared.joined(separator: ", "))") }
     if let source = fault.source { items.append("Source: \(source)") }
     let parts = [

@@ -71,7 +71,7 @@ struct FaultsCommand: Command {
       fault.parameters.isEmpty ? nil : "  Parameters:",
     ]
     let parameters = fault.parameters.map {
-      "\($0.name)\($0.defaultNote): \($0.explanation)".wrapped(to: width, after: "  - ")
+      "\($0.name)\($0.note()): \($0.explanation)".wrapped(to: width, after: "  - ")
     }
     return ([fault.name] + facts.compactMap(\.self) + parameters).joined(separator: "\n")
   }
@@ -87,8 +87,9 @@ extension FaultDescription {
 
 extension Parameter {
   /// What follows the name: the default, unless the explanation describes it, and the valid values.
-  var defaultNote: String {
-    let notes = [defaultText.map { "default: \($0)" } ?? (isRequired ? "required" : nil), rangeText].compactMap(\.self)
+  func note(withRange: Bool = true) -> String {
+    let usual = defaultText.map { "default: \($0)" } ?? (isRequired ? "required" : nil)
+    let notes = [usual, withRange ? rangeText : nil].compactMap(\.self)
     return notes.isEmpty ? "" : " (\(notes.joined(separator: "; ")))"
   }
 }

@@ -244,7 +244,7 @@ package enum NamedDataset: String, CaseIterable, Sendable {
   fileprivate static func read(_ field: Field) -> NamedDataset? {
     let names = allCases.map(\.rawValue).listed(or: "or")
     guard let name = field.required(names).text() else { return nil }
-    return NamedDataset(rawValue: name)
+    return NamedDataset(rawValue: name.lowercased())
       ?? field.fail(
         "must be \(names), not '\(name.shown())'; for other data, name a program that loads them in model.python, as "
           + "topologies/examples/images/images.yaml does with images.py beside it")

@@ -36,6 +36,12 @@ import Testing
     #expect(try consortium.propose("first").keylessNodes == keyless)
   }
 
+  @Test func aMailProgramMayAddSpaceAndAByteOrderMark() throws {
+    let path = try consortium.keyFile(of: "alpha", .server(0), .worker(0))
+    let mailed = try String(contentsOfFile: path, encoding: .utf8).replacing("\n", with: " \r\n\u{A0}\r\n")
+    #expect(try PublicKeyFile(text: "\u{FEFF}\r\n\(mailed)", name: "mailed").keys == PublicKeyFile(at: path).keys)
+  }
+
   @Test func noKeyReplacesAnother() throws {
     let genuine = try consortium.keyFile(of: "alpha", .server(0), .worker(0))
     let forged = try consortium.keyFile(of: "alpha", .server(0), .worker(0))
