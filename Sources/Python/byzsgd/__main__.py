@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import contextlib
 import faulthandler
+import functools
 import gc
 import importlib.util
 import json
@@ -157,6 +158,12 @@ def print_ledgers(directories: list[str]) -> NoReturn:
     sys.exit()
 
 
+@functools.cache
+def print_once(text: str) -> None:
+    """In a simulation, all workers of this process may meet the same error."""
+    print(text, end="", file=sys.stderr, flush=True)
+
+
 def explain(error: BaseException) -> str:
     """The node's message for an exception of the program. If a traceback can help, this prints it."""
     if isinstance(error, _errors.ProgramError):
@@ -169,7 +176,7 @@ def explain(error: BaseException) -> str:
         frame for frame in traceback.extract_tb(error.__traceback__) if not frame.filename.startswith(package + os.sep)
     ]
     lines = traceback.format_list(frames) + traceback.format_exception_only(type(error), error)
-    print("Traceback (most recent call last):\n" + "".join(lines), end="", file=sys.stderr, flush=True)
+    print_once("Traceback (most recent call last):\n" + "".join(lines))
     if not program.endswith(".py"):
         top = program if "app" in order else "."
         prefix = f"{program}/" if "app" in order else "/"

@@ -118,7 +118,7 @@ import Testing
   @Test(arguments: [
     (["data.path=/nowhere"], "there is no directory /nowhere"), (["initial_model=/nowhere"], "initial_model"),
     (["model={python: /nowhere.py}", "data=null", "faults=null"], "/nowhere.py"),
-    (["model={analytic: quadratic, dimension: 1e9}", "data=null", "workers.count=1000"], "memory"),
+    (["model={analytic: quadratic, dimension: 1e9}", "data=null", "workers.count=1000"], " TB "),
   ])
   func allCommandsRefuseWhatTheHostLacks(assignments: [String], message: String) throws {
     let directory = TemporaryDirectory()

@@ -45,7 +45,7 @@ import Testing
   @Test(arguments: [
     ("lanch", "launch"), ("help lanch", "launch"), ("train", "launch"), ("faults revesed", "reversed"),
     ("check FILE --set steps=10", "training.steps"), ("check FILE --set training.lr=1", "learning_rate"),
-    ("check FILE --set training.rule=mda", "aggregation"), ("check FILE --set training.aggregation=FedAvg", "fedavg"),
+    ("check FILE --set training.rule=mda", "aggregation"), ("check FILE --set training.aggregation=Fed_Avg", "fedavg"),
   ])
   func aWrongNameGetsTheNearestOne(command: String, nearest: String) throws {
     let file = "\(Repository.root)/topologies/quadratic.yaml"

@@ -278,7 +278,7 @@ class Results(Directory):
             "topology": "small.yaml",
             "axes": {
                 "rule": {
-                    "a|b": {"training.aggregation": "mda"},
+                    "=a|b": {"training.aggregation": "mda"},
                     "mean": {"training.aggregation": lambda vectors: vectors.mean(axis=0)},
                 },
                 "seed": [1, 2],
@@ -286,10 +286,10 @@ class Results(Directory):
         }
         sweep, _ = self.quietly(byzsgd.sweep, grid, steps=10, jobs=1)
         rows = [(row["rule"], row["seed"], row["steps"]) for row in sweep.results()]
-        self.assertEqual(rows, [("a|b", 1, 10), ("a|b", 2, 10), ("mean", 1, 10), ("mean", 2, 10)])
+        self.assertEqual(rows, [("=a|b", 1, 10), ("=a|b", 2, 10), ("mean", 1, 10), ("mean", 2, 10)])
         self.assertEqual(list(sweep.results(frame=True)["steps"]), [10] * 4)
-        self.assertEqual(sweep.table[0], ["a|b", "mean"])
-        self.assertIn("<th>a|b</th>", sweep._repr_html_())
+        self.assertEqual(sweep.table[0], ["=a|b", "mean"])
+        self.assertIn("<th>=a|b</th>", sweep._repr_html_())
         _, errors = self.quietly(byzsgd.sweep, grid, steps=10, jobs=1, only={"rule": ["mean"], "seed": [1, 2]})
         self.assertIn("2 of 2 runs already have results", errors)
 

@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import subprocess
 
 import pytest
 import torch
@@ -57,6 +58,16 @@ def simulate(program):
 )
 def test_an_error_ends_only_its_node(start, task, lost):
     assert simulate(COUNTING.format(start=start, task=task, moves=False))["lost"] == [lost]
+
+
+def test_one_error_of_all_workers_is_shown_once():
+    pathlib.Path("empty").mkdir()
+    pathlib.Path("program.py").write_text(
+        "import byzsgd, torch\nbyzsgd.train(lambda: torch.nn.Linear(1, 1), torch.nn.MSELoss(), lambda _: 1 / 0)"
+    )
+    pathlib.Path("sites.yaml").write_text(TOPOLOGY.replace(", arguments: [west]", ""))
+    errors = subprocess.run([COMMAND, "simulate", "sites.yaml"], capture_output=True, text=True).stderr
+    assert errors.count("Traceback") == errors.count(" ended at step 0: ") == 1, errors
 
 
 def test_a_server_continues_without_its_evaluation():

@@ -96,7 +96,7 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(7, "  steps: 0", "training.steps: must be an integer from 1 to 1000000000, not '0'"),
     Mistake(7, "  steps: 1.5", "training.steps: must be an integer from 1 to 1000000000, not '1.5'"),
     Mistake(7, "  steps: '5'", "training.steps: must be an integer from 1 to 1000000000, not the string \"5\""),
-    Mistake(7, "  steps: 1e3", "training.steps: must be an integer from 1 to 1000000000, not '1e3'"),
+    Mistake(7, "  steps: 1e-3", "training.steps: must be an integer from 1 to 1000000000, not '1e-3'"),
     Mistake(7, "  steps: many", "training.steps: must be an integer from 1 to 1000000000, not 'many'"),
     Mistake(7, "  steps: {a: 1}", "training.steps: must be an integer from 1 to 1000000000, not a mapping"),
     Mistake(7, "  stpes: 3", "training.stpes: unknown key; did you mean 'steps'?"),

@@ -99,6 +99,9 @@ import Testing
     #expect(problems("/dev/null").first?.hasPrefix("/dev/null:1: the file is empty") == true)
     let latin = Data("a: 1\nb: caf".utf8) + [0xE9, 0x0A]
     try latin.write(to: URL(fileURLWithPath: directory["latin.yaml"]))
-    #expect(problems(directory["latin.yaml"]) == ["\(directory.path)/latin.yaml:2: not UTF-8 text"])
+    #expect(
+      problems(directory["latin.yaml"]) == [
+        "\(directory.path)/latin.yaml:2: not UTF-8 text; save the file with the encoding UTF-8"
+      ])
   }
 }

@@ -27,7 +27,7 @@ import Testing
     ("training:\n\tsteps: 2", "indented with a tab"), ("training:\n  steps:\u{A0}2\n  batch: 8", "(U+00A0)"),
     ("training: {learning_rate: 0,1}", "write a decimal point"), ("training:\n  learning_rate: 0,1", "decimal point"),
     ("training:\n  steps: 1.000", "nothing between thousands"), ("training: {steps: 2.5}", "must be an integer"),
-    ("name: “run”", "typographic quotes"), ("security: None", "must be curve or none"),
+    ("```", "Markdown"), ("name: “run”", "typographic quotes"), ("security: None", "must be curve or none"),
   ])
   func otherwiseTheCauseIsNamed(line: String, cause: String) {
     let problems = Examples.problems("\(Examples.analytic)\n\(line)\n")

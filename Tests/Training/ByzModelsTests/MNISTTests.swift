@@ -47,9 +47,13 @@ import Testing
     let directory = try MNISTDirectory(pixels: Self.pixels, labels: Self.labels)
     let network = NeuralNetwork(.mlp, on: .mnist, in: "/nowhere")
     #expect(network.missingFiles(trainingPaths: [directory.path], testPaths: []) == [])
-    #expect(network.missingFiles(trainingPaths: [], testPaths: [directory.path]).count == 2)
+    let lacking = "t10k-images-idx3-ubyte and t10k-labels-idx1-ubyte, with or without .gz"
+    #expect(
+      network.missingFiles(trainingPaths: [], testPaths: [directory.path]) == [
+        "data.path: \(directory.path) lacks \(lacking)"
+      ])
     // A node's own directory can be the common one.
-    #expect(network.missingFiles(trainingPaths: [directory.path, "/nowhere", nil], testPaths: [nil]).count == 4)
+    #expect(network.missingFiles(trainingPaths: [directory.path, "/nowhere", nil], testPaths: [nil]).count == 1)
   }
 }
 

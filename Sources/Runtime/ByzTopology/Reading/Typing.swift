@@ -10,6 +10,7 @@ enum Typing {
   /// The likely cause of a syntax error in `line`; nil if there is none.
   static func mistake(inLine line: Substring) -> String? {
     if line.prefix(while: \.isWhitespace).contains("\t") { return "this line is indented with a tab; use spaces" }
+    if line.hasPrefix("```") { return "this line belongs to the Markdown around the text; remove it" }
     return mistake(inUnquoted: String(line.prefix { $0 != "#" }))
   }
 

@@ -219,7 +219,7 @@ private func finalLines(ofLog path: String, beneath root: String?, from offset: 
     let data = try? file.part(from: max(offset > file.size ? 0 : offset, file.size - maxBytes), atMost: maxBytes)
   else { return [] }
   // ssh ends its lines with CR LF.
-  return String(decoding: data, as: UTF8.self).split(whereSeparator: \.isNewline)
+  return String(decoding: data, as: UTF8.self).split { $0 == "\n" || $0 == "\r\n" }
 }
 
 /// Ends this process when its parent, with the process ID `parent`, ends.

@@ -22,6 +22,7 @@ func readTable(_ file: URL, columns: [String]) throws -> [[Float]] {
     return position
   }
   let rows = lines.dropFirst().map { (number: $0, cells: cells(in: $1, separatedBy: separator)) }
+  guard !rows.isEmpty else { throw InvalidTable(description: "\(file.path) has no row below its header") }
   if let row = rows.first(where: { $0.cells.count != header.count }) {
     throw InvalidTable(description: "\(file.path):\(row.number): \(row.cells.count) cells, not \(header.count)")
   }

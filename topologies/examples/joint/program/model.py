@@ -18,6 +18,8 @@ def read(path):
     # A spreadsheet may save a byte order mark, semicolons with decimal commas, empty rows, and another order.
     with open(f"{path}/patients.csv", encoding="utf-8-sig", newline="") as file:
         lines = [line for line in file if line.strip(",; \t\r\n")]
+    if len(lines) < 2:
+        raise ValueError("patients.csv has no patients")
     separator = max(",;\t", key=lines[0].count)
     header, *rows = csv.reader(lines, delimiter=separator, skipinitialspace=True)
     names = [name.strip().lower() for name in header]
@@ -26,7 +28,10 @@ def read(path):
     if uneven := [row for row in rows if len(row) != len(names)]:
         raise ValueError(f"patients.csv has {len(names)} columns, and a row with {len(uneven[0])} cells")
     cells = np.array(rows)[:, [names.index(name) for name in [*COLUMNS, "ill"]]]
-    numbers = (cells if separator == "," else np.char.replace(cells, ",", ".")).astype(float)
+    if separator != "," and "," in "".join(cells.flat):
+        # Beside decimal commas, a point separates thousands.
+        cells = np.char.replace(np.char.replace(cells, ".", ""), ",", ".")
+    numbers = np.asarray_chkfinite(cells.astype(float))
     return np.split(numbers, [HELD_OUT, 2 * HELD_OUT])
 
 
