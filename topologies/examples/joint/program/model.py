@@ -28,10 +28,9 @@ def read(path):
     if uneven := [row for row in rows if len(row) != len(names)]:
         raise ValueError(f"patients.csv has {len(names)} columns, and a row with {len(uneven[0])} cells")
     cells = np.array(rows)[:, [names.index(name) for name in [*COLUMNS, "ill"]]]
-    if separator != "," and "," in "".join(cells.flat):
-        # Beside decimal commas, a point separates thousands.
-        cells = np.char.replace(np.char.replace(cells, ".", ""), ",", ".")
-    numbers = np.asarray_chkfinite(cells.astype(float))
+    if separator != "," and {",", "."} <= set("".join(cells.flat)):
+        raise ValueError("patients.csv has numbers with commas and with points; save it without thousands separators")
+    numbers = np.asarray_chkfinite((cells if separator == "," else np.char.replace(cells, ",", ".")).astype(float))
     return np.split(numbers, [HELD_OUT, 2 * HELD_OUT])
 
 
