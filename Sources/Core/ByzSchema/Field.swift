@@ -62,8 +62,11 @@ package struct Field {
   private func read<Value>(_ wanted: @autoclosure () -> String, _ parse: (Tree) -> Value?) -> Value? {
     guard let value else { return nil }
     if let parsed = parse(value) { return parsed }
-    let hasSeparator = value.plainText?.wholeMatch(of: /-?[0-9]+(,[0-9]+(e-?[0-9]+)?|[. '][0-9]{3})+/) != nil
-    let advice = hasSeparator ? "; write a decimal point, not a comma, and nothing between thousands" : ""
+    // Where a fraction is valid, a point is no separator.
+    let pattern =
+      wanted().hasPrefix("an integer") ? /-?[0-9]+([,. '][0-9]{3})+/ : /-?[0-9]+(?:\.[0-9]+)*([, '][0-9.e-]+)+/
+    let remedy = wanted().hasPrefix("an integer") ? "" : "a decimal point, not a comma, and "
+    let advice = value.plainText?.wholeMatch(of: pattern) == nil ? "" : "; write \(remedy)nothing between thousands"
     return fail("must be \(wanted()), not \(value.shown)\(advice)")
   }
 }
@@ -96,7 +99,8 @@ extension Field {
     if name != "None", let option = options.first(where: { $0.name == name.lowercased() }) { return option.choice }
     let names = options.map(\.name)
     let possible = names.count == 1 ? "only '\(names[0])' is available" : "must be \(names.listed(or: "or"))"
-    return fail("\(possible), not '\(name.shown())'")
+    let advice = name == "None" && names.contains("none") ? ", which may also mean the default; write none" : ""
+    return fail("\(possible), not '\(name.shown())'\(advice)")
   }
 
   package func choice<Choice: RawRepresentable<String> & CaseIterable>(of type: Choice.Type) -> Choice? {
@@ -188,8 +192,10 @@ package struct Section<Key> {
         continue
       }
       let advice =
-        Vocabulary.field.advice(about: entry.key, at: member.path, among: known)
-        ?? field.problems.misplacement(of: entry.key)
+        entry.key.contains(":")
+        ? "put a space after the colon"
+        : Vocabulary.field.advice(about: entry.key, at: member.path, among: known)
+          ?? field.problems.misplacement(of: entry.key)
       member.report("unknown key; \(advice ?? "known keys: \(known.joined(separator: ", "))")")
     }
   }

@@ -65,10 +65,12 @@ def advice_on_access(error: BaseException) -> str:
 
 def is_missing_on_host(error: BaseException) -> bool:
     """Whether a sandboxed program lacks a file in a directory that it sees as the host has it."""
-    if not isinstance(error, FileNotFoundError):
+    # NumPy names the file only in its message. A missing command is looked for in other directories.
+    named = getattr(error, "filename", None) or str(error).rpartition(" not found.")[0]
+    is_command = any(frame.name == "_execute_child" for frame in traceback.extract_tb(error.__traceback__))
+    if not isinstance(error, FileNotFoundError) or not named or is_command:
         return False
-    # NumPy names the file only in its message.
-    path = pathlib.Path(os.path.abspath(str(error.filename or str(error).removesuffix(" not found."))))
+    path = pathlib.Path(os.path.abspath(str(named)))
     directory = next(parent for parent in path.parents if os.path.exists(parent))
     # The sandbox has empty file systems of its own there.
     empty = {os.stat(each).st_dev for each in ("/", "/tmp", os.environ["HOME"])}

@@ -64,7 +64,9 @@ final class Gradients {
         let sample = try source.gradient(
           at: parameters, step: step, draw: draw, poison: poison, work: work)
         if isFirst { try confirmShares(sample.shareChecksums) }
-        if isFirst || sample.skippedExamples > 0 || sample.resets > 0 || !sample.warnings.isEmpty {
+        if isFirst || sample.skippedExamples > 0 || sample.resets > 0 || !sample.warnings.isEmpty
+          || sample.epsilon != nil
+        {
           mailbox.post(.details(sample))
         }
         if let epsilon = sample.epsilon { mailbox.post(.spent(step: step, epsilon: epsilon)) }

@@ -79,7 +79,7 @@ extension Topology {
     (model as? NeuralNetwork).map { 4 * Double($0.inputs) * Double(training.batch) } ?? 0
   }
 
-  /// About the least that a simulation needs. Its nodes share equal vectors, and keep none on a disk.
+  /// About what a simulation of ten or more steps needs. Its nodes share equal vectors, and keep none on a disk.
   package var simulationBytes: Double {
     // These counts are a little below the measured peaks of analytic problems.
     let perWorker = 4 + 3 * min(1, training.optimizerVectors(at: .worker))

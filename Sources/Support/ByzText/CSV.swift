@@ -25,10 +25,10 @@ package enum CSV {
       followsClosingQuote = false
       switch scalar {
       case "," where !isQuoted:
-        row.append(withoutApostrophe(String(field)))
+        row.append(marking(String(field), isRemoving: true))
         field = .init()
       case "\n" where !isQuoted:
-        rows.append(row + [withoutApostrophe(String(field))])
+        rows.append(row + [marking(String(field), isRemoving: true)])
         row = []
         field = .init()
       default:
@@ -38,19 +38,17 @@ package enum CSV {
     return rows
   }
 
-  /// Whether `text` gets an apostrophe. So does one that seems to have it already, which keeps the two apart.
-  private static func isFormula(_ text: String) -> Bool {
-    let first = text.unicodeScalars.first { $0 != "'" && !$0.properties.isWhitespace }
-    return first.map("=+-@".unicodeScalars.contains) == true && Double(text) == nil
-  }
-
-  private static func withoutApostrophe(_ field: String) -> String {
-    field.unicodeScalars.first == "'" && isFormula(field) ? String(field.unicodeScalars.dropFirst()) : field
+  /// Adds or removes an apostrophe wherever a spreadsheet may see a formula begin. One that expects semicolons or tabs
+  /// ignores the quotes. A text that seems to have the apostrophe gets another, which keeps the two apart.
+  private static func marking(_ text: String, isRemoving: Bool = false) -> String {
+    guard Double(text) == nil, text.unicodeScalars.contains(where: "=+-@".unicodeScalars.contains) else { return text }
+    let start = /(^|[;\t\r\n])(')?(?=[' ]*[-=+@])/.matchingSemantics(.unicodeScalar)
+    return text.replacing(start) { $0.1 + (isRemoving ? "" : "'\($0.2 ?? "")") }
   }
 
   /// `value` as a field, in quotes if it contains a quote, a line break, or what any spreadsheet takes for a separator.
   private static func field(_ value: String) -> String {
-    let text = isFormula(value) ? "'\(value)" : value
+    let text = marking(value)
     // By scalars: Swift treats CR LF, and a quote with a combining accent, as one character.
     guard text.unicodeScalars.contains(where: { ",;\t\"\r\n".unicodeScalars.contains($0) }) else { return text }
     let escaped = text.unicodeScalars.map { $0 == "\"" ? "\"\"" : "\($0)" }

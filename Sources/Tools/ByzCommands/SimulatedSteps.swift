@@ -22,5 +22,5 @@ package func requireSimulable(_ topology: Topology, at path: String?) throws {
     topology.simulationBytes <= available,
     "\(prefix)the simulation needs about \(byteSize(topology.simulationBytes)) of memory, and can get "
       + "\(byteSize(available)); use fewer workers, parameters or examples in a batch, or launch the run")
-  if topology.isDescribed { try checkingUsage { try InitialModel(of: topology).checkFit() } }
+  try checkingUsage { try InitialModel(of: topology).checkFit() }
 }

@@ -118,7 +118,8 @@ package struct SweepTable {
   }
 
   private static func inLaTeX(_ text: String) -> String {
-    text.map { character in
+    // A special character can be part of a longer `Character`.
+    text.unicodeScalars.map { character in
       switch character {
       case "±": "$\\pm$"
       case "\\": "\\textbackslash{}"

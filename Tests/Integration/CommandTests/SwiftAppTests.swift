@@ -53,6 +53,7 @@ import Testing
       return "\u{FEFF}" + rows.joined(separator: "\r\n").replacing(".", with: ",")
     }
     #expect(german == clean)
+    #expect(try loss("thousands") { _ in "area;age;distance;price\n1;2;3;250.000\n" } == nil)
     #expect(try loss("renamed") { $0.replacing("price", with: "rent") } == nil)
   }
 

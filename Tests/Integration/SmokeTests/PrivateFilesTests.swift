@@ -42,7 +42,11 @@ import Testing
     let digest = try #require(export.firstMatch(of: /topology digest:\s(\w{64})/)).1
     let verdict = try Program.run("verify", model, digest.uppercased())
     #expect(verdict.status == 0, "\(verdict)")
-    #expect(try Program.run("verify", model, String(digest.reversed())).status == 1)
+    // A forger's topology may have the name of the published digest.
+    let published = String(digest.reversed())
+    try FileManager.default.copyItem(atPath: "\(run)/topology.yaml", toPath: directory[published])
+    let command = ["--chdir", directory.path, Program.path, "verify", model, published]
+    #expect(try Running(command, program: "/usr/bin/env").wait().status == 1)
     #expect(try Program.run("verify", model, String(digest.dropLast())).errors.contains("has 64 digits, not 63"))
     #expect(try !String(decoding: Data(contentsOf: URL(filePath: model)), as: UTF8.self).contains(directory.path))
   }

@@ -9,6 +9,7 @@ import byzsgd, opacus, torch
 
 model = torch.nn.Linear(2, 1)
 run = byzsgd.join(model)
+torch.manual_seed(0)
 examples = torch.utils.data.TensorDataset(torch.zeros(64, 2), torch.arange(64.0)[:, None])
 model, optimizer, loader = opacus.PrivacyEngine().make_private(
     module=model,
@@ -18,6 +19,7 @@ model, optimizer, loader = opacus.PrivacyEngine().make_private(
     max_grad_norm=1,
     noise_generator=torch.Generator().manual_seed(0),
 )
+print(torch.rand(1), file=open(f"HOME/global-{run.worker.index}", "w"))
 for _ in run.epochs(1, optimizer):
     torch.manual_seed(0)
     for x, y in loader:
@@ -39,3 +41,4 @@ def test_no_seed_gives_the_noise_or_the_batches_of_opacus(tmp_path, monkeypatch)
     command("launch job.yaml")
     first, second = [Path(f"drawn-{worker}").read_text().splitlines() for worker in range(2)]
     assert first[0] != second[0] and first[1] != second[1]
+    assert Path("global-0").read_text() != Path("global-1").read_text()

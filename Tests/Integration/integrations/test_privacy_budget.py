@@ -1,5 +1,6 @@
 """A private worker spends no budget in vain, and knows what it has spent."""
 
+import json
 import random
 import shutil
 from pathlib import Path
@@ -261,7 +262,10 @@ class Fragile(torch.nn.Linear):
     assert "worker-0: most examples" in site("launch site.yaml --run-directory run --set training.steps=15")
     holders = [str(path) for path in Path("run").rglob("*.*") if b"most examples" in path.read_bytes()]
     assert holders == ["run/nodes/worker-0/program-state/warnings.txt"]
-    assert '"epsilon"' in Path("run/summary.json").read_text()
+    worker = json.loads(Path("run/summary.json").read_text())["workers"][0]
+    assert worker["ledger_epsilon"] >= worker["epsilon"] > 0
+    site("report run --output report.html")
+    assert "ledger total" not in Path("report.html").read_text()
     Path("byzsgd/ledgers/scans/charges.jsonl").unlink()
     assert "cannot find in its ledger" in site("resume run --code program.py --set training.steps=17")
     assert '"epsilon"' not in Path("run/summary.json").read_text()

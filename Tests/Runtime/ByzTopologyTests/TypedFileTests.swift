@@ -27,10 +27,18 @@ import Testing
     ("training:\n\tsteps: 2", "indented with a tab"), ("training:\n  steps:\u{A0}2\n  batch: 8", "(U+00A0)"),
     ("training: {learning_rate: 0,1}", "write a decimal point"), ("training:\n  learning_rate: 0,1", "decimal point"),
     ("training:\n  steps: 1.000", "nothing between thousands"), ("training: {steps: 2.5}", "must be an integer"),
-    ("```", "Markdown"), ("name: “run”", "typographic quotes"), ("security: None", "must be curve or none"),
+    ("```", "Markdown"), ("training: {steps:10}", "space after the colon"),
+    (#"initial_model: "C:\Users""#, "backslash"), ("name: “run”", "typographic quotes"),
+    ("security: None", "may also mean the default"),
   ])
   func otherwiseTheCauseIsNamed(line: String, cause: String) {
     let problems = Examples.problems("\(Examples.analytic)\n\(line)\n")
     #expect(problems.count == 1 && problems[0].contains(cause), "\(problems)")
+  }
+
+  @Test(arguments: ["training: {learning_rate: -0.001}", "name: 'a\u{A0}b'\ntraining: {steps: 1}}"])
+  func otherMistakesGetNoSuchAdvice(line: String) {
+    let problems = Examples.problems("\(Examples.analytic)\n\(line)\n")
+    #expect(problems.count == 1 && !problems[0].contains(/comma|invisible/), "\(problems)")
   }
 }

@@ -231,10 +231,11 @@ import Testing
   }
 
   @Test func labelsStayTextInSpreadsheetsAndLaTeX() throws {
-    let labels = ["=1+1", "[a]", "*b"].map { "'\($0)': {name: x}" }.joined(separator: ", ")
+    let labels = ["=1+1", "[a]", "*b", "c%\u{301}"].map { "'\($0)': {name: x}" }.joined(separator: ", ")
     let grid = try grid("{training.aggregation: [mda, median], label: {\(labels)}}")
     let table = SweepTable(try rows(of: grid), of: grid)
     #expect(table.text(as: .csv).contains("\n'=1+1,"))
+    #expect(table.text(as: .latex).contains("c\\%\u{301}"))
     #expect(table.text(as: .latex).contains("\n{[}a] &") && table.text(as: .latex).contains("\n{*}b &"))
   }
 

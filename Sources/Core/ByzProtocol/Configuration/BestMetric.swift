@@ -22,7 +22,7 @@ package struct BestMetric: Hashable, Sendable, CustomStringConvertible {
 extension BestMetric {
   /// Parses `description`; nil for other texts.
   init?(_ text: String) {
-    if let known = [Self.loss, .accuracy].first(where: { $0.name == text }) {
+    if let known = [Self.loss, .accuracy].first(where: { $0.name == text.lowercased() }) {
       self = known
     } else if text.hasPrefix("min:") || text.hasPrefix("max:"), case let name = text.dropFirst(4), !name.isEmpty {
       self.init(name: String(name), isMaximized: text.hasPrefix("max:"))

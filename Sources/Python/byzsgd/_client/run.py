@@ -204,7 +204,7 @@ class Sweep:
         """
         lines = csv.reader(io.StringIO(self._text("results.csv")))
         # An apostrophe keeps spreadsheets from taking a text for a formula.
-        cells = [[re.sub(r"^'(?=['\s]*[-=+@])", "", cell) for cell in line] for line in lines if line]
+        cells = [[re.sub(r"(^|[;\t\r\n])'(?=[' ]*[-=+@])", r"\1", cell) for cell in line] for line in lines if line]
         rows = [dict(zip(cells[0], line)) for line in cells[1:]]
         # Some of the hexadecimal names in the column `case` look like numbers.
         return listed(

@@ -22,6 +22,8 @@ def hide_noise() -> None:
 
     def ignore(_: Any, generator: Any) -> None:
         """A property takes precedence over an attribute, which Opacus sets from `noise_generator`."""
+        # Adaptive clipping, and optimizers for each layer, draw noise from the global generator.
+        fill_torch(secrets.randbits(256))
 
     DPOptimizer.generator = property(
         lambda optimizer: secret_generator(optimizer.params[0].device, os.getpid()), ignore

@@ -216,9 +216,9 @@ class Ledger:
         cost = self._total[order] + sum(charge.cost[order] for charge in charges)
         return float(self.limit.epsilon + cost - budget[order])
 
-    def spent(self) -> float:
-        """The epsilon of all charges, at the delta of the limit."""
-        return accounting.epsilon(self._total, self.limit.delta if self.limit else DEFAULT_DELTA)
+    def spent(self, delta: float | None = None) -> float:
+        """The epsilon of all charges at `delta`, which by default is that of the limit."""
+        return accounting.epsilon(self._total, delta or (self.limit.delta if self.limit else DEFAULT_DELTA))
 
     def statement(self) -> str:
         """What has been spent, and on what."""
@@ -292,7 +292,7 @@ class Account:
             # What the run has spent.
             self.epsilon = accounting.epsilon(self.ledger.costs.get(key, accounting.NOTHING), self.delta)
             # What all runs and workers of the ledger have spent.
-            self.total = self.ledger.spent()
+            self.total = self.ledger.spent(self.delta)
             last = self.ledger.accounts.get(key)
             is_continued = last and (last.rate, last.noise, last.planned) == (rate, self.noise, planned)
             remaining = max(1, planned - position)
@@ -356,6 +356,6 @@ class Account:
             self._paid = count
             self.unusable = 0
             self.epsilon = accounting.epsilon(self.ledger.costs[charge.account], self.delta)
-            self.total = self.ledger.spent()
+            self.total = self.ledger.spent(self.delta)
         self._paid -= 1
         return True

@@ -123,7 +123,6 @@ package struct CertificateCheck: Encodable {
 
   /// Lines for a terminal.
   package var text: String {
-    let byzantine = byzantineServers ?? 0
     var lines = ["\(outcome.rawValue.replacing("-", with: " ")): \(reason)"]
     if !signedBy.isEmpty { lines.append("signed by: \(signedBy.joined(separator: ", "))") }
     if !invalidSignatures.isEmpty {
@@ -133,18 +132,19 @@ package struct CertificateCheck: Encodable {
     if !signedBy.isEmpty { lines.append("topology digest: \(topologyDigest)") }
     if outcome != .notCertified, let terms {
       lines.append("terms: \(terms)")
-      if let sites { lines.append("sites: \(sites.map { $0.shown() }.joined(separator: ", "))") }
+      let names = sites.map { "sites: \($0.map { $0.shown() }.joined(separator: ", "))" }
+      lines.append(names ?? "sites and settings of the terms: not checked; that needs the topology")
       lines.append("program: \(isProgramChecked ? "all files are those of the terms" : "not checked; see --program")")
     }
-    if outcome == .notCertified, signedBy.count > byzantine {
+    if outcome == .notCertified, signedBy.count > byzantineServers ?? 0 {
       lines.append("At least one honest server ended with these numbers, but others may have different ones.")
     }
-    if outcome != .notCertified { lines += meaning(tolerating: byzantine).map { $0.wrapped(to: 100) } }
+    if outcome != .notCertified { lines += meaning.map { $0.wrapped(to: 100) } }
     return lines.map { "\($0)\n" }.joined()
   }
 
-  private func meaning(tolerating byzantine: Int) -> [String] {
-    let bound = byzantine == 1 ? "one server is" : "\(byzantine) servers are"
+  private var meaning: [String] {
+    let bound = byzantineServers == 1 ? "one server is" : "\(byzantineServers ?? 0) servers are"
     var lines = [
       "If at most \(bound) Byzantine, this proves that honest servers ended the run with these numbers, and "
         + "with these names of tensors, columns and classes. No other model of generation "

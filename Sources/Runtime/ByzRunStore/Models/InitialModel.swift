@@ -19,15 +19,13 @@ package struct InitialModel {
 
   /// Throws what `parameters` would. For a large model it holds no vector, and leaves placeholders to the nodes.
   package func check() throws {
-    guard topology.vectorBytes >= 64 << 20 else {
-      _ = try parameters()
-      return
-    }
-    try checkFit()
+    if topology.vectorBytes >= 64 << 20 { try checkFit() } else { _ = try parameters() }
   }
 
-  /// Throws unless the file can be read, and has the model's tensors. It runs no program.
-  package func checkFit() throws { _ = try readingFile { try $0.checkFit(to: topology.model) } }
+  /// Throws unless the file can be read, and has the model's tensors if these are known. It runs no program.
+  package func checkFit() throws {
+    _ = try readingFile { if topology.isDescribed { try $0.checkFit(to: topology.model) } }
+  }
 
   /// The columns and classes of the file; nil if there is none, or it cannot be read here, which `check` reports.
   package func names() -> DataNames? { try? readingFile(\.names) }
@@ -39,7 +37,7 @@ package struct InitialModel {
   ///
   /// - Throws: unless it has this model's tensors. A partner must not learn the hash of any file that it names.
   package func hash() throws -> String? {
-    try checkFit()
+    _ = try readingFile { try $0.checkFit(to: topology.model) }
     return try topology.initialModel.map { try sha256(ofFileAt: $0).hexadecimal }
   }
 

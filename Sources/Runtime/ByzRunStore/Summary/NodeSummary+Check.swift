@@ -43,6 +43,7 @@ extension NodeSummary {
       ("its best accuracy", bestAccuracy.map((0...1).contains) ?? true),
       ("its loss", loss.map(Bounds.isMetric) ?? true),
       ("its initial loss", initialLoss.map(Bounds.isMetric) ?? true),
+      ("its ledger's total", 0...1e300 ~= ledgerEpsilon ?? 0),
       (
         "its metrics",
         Bounds.areNames((metrics ?? [:]).keys) && (metrics ?? [:]).values.allSatisfy(Bounds.isMetric)

@@ -36,6 +36,8 @@ extension RunDirectory {
   package func readSummary(of node: NodeID, in topology: Topology) -> NodeSummary? {
     func contents(_ file: NodeFile) -> Data { read(path(of: file, node), atMost: file.limit(in: topology)) ?? Data() }
     guard var summary = try? NodeSummary(contents(.summary), of: node, in: topology) else { return nil }
+    // A partner may have written it there.
+    summary.ledgerEpsilon = nil
     guard let part = try? JSON.value(NodeSummary.PrivatePart.self, in: contents(.privateSummary)),
       part.startedAt == summary.startedAt
     else { return summary }

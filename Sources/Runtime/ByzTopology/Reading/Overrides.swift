@@ -17,6 +17,8 @@ extension Assignment {
     guard parts.count == 2, let path = Assignment.path(spelled: parts[0]) else {
       throw origin.error("expected FIELD=VALUE, as in --set training.steps=200")
     }
+    // A variable of the shell may have been unset.
+    if parts[1].isEmpty { throw origin.error("the value is missing; to get the default, write null") }
     let nothing = Tree(content: .scalar("", isPlain: true), origin: origin)
     self.init(path: path, value: try Tree.parse(String(parts[1]), origin: { _ in origin }) ?? nothing)
   }

@@ -20,7 +20,7 @@ struct QuorumValues {
     func given(_ key: String) -> Int? {
       section[key].value.map { _ in section[key].integer(in: PopulationValues.counts, defaultValue: 1) }
     }
-    let word = section["workers"].value?.text.flatMap { Int($0) == nil ? $0 : nil }
+    let word = section["workers"].value?.text.flatMap { Field.integer($0) == nil ? $0.lowercased() : nil }
     if let word, word != "all" { section["workers"].report("must be a number or all, not '\(word.shown())'") }
     let byzantineServers = servers.byzantine ?? Quorums.maxByzantine(ofServers: servers.count, in: settings.kind)
     let byzantineWorkers =

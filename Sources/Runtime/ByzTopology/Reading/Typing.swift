@@ -11,7 +11,8 @@ enum Typing {
   static func mistake(inLine line: Substring) -> String? {
     if line.prefix(while: \.isWhitespace).contains("\t") { return "this line is indented with a tab; use spaces" }
     if line.hasPrefix("```") { return "this line belongs to the Markdown around the text; remove it" }
-    return mistake(inUnquoted: String(line.prefix { $0 != "#" }))
+    if line.contains(/"[A-Za-z]:\\/) { return "in double quotes, a backslash is special; write paths with slashes" }
+    return mistake(inUnquoted: String(line.replacing(/"[^"]*"|'[^']*'/, with: "").prefix { $0 != "#" }))
   }
 
   static func mistake(inUnquoted text: String) -> String? {

@@ -25,7 +25,8 @@ extension Topology {
     This topology is complete. All other fields have defaults, which they also get if they are `null`.
 
     - Paths are relative to the file. `~/` stands for your home directory on the host that reads the file.
-    - Fixed names, such as `mnist`, `median` or `true`, can have any letter case. A count can be `1e3` or `1_000`.
+    - Fixed names, such as `mnist`, `median` or `true`, can have any letter case. Only `None` is refused, since it
+      may mean `none` or the default. A count can be `1e3` or `1_000`.
     - `--set training.steps=200` sets any field on the command line, and can be repeated. The value is YAML.
     - Fields whose names end in `_ms` are times in milliseconds.
     - `byzsgd check --all FILE` validates a topology, and prints it with its defaults filled in.

@@ -72,6 +72,7 @@ struct ManifestsCommand: Command {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
     let described = try overrides.readDescribed(path)
+    let site = site.map(described.site(typed:))
     var settings = try settings()
     if let problem = described.signatureProblem ?? described.programProblem {
       throw UsageFailure(description: "\(path): \(problem)")
@@ -119,7 +120,7 @@ struct ManifestsCommand: Command {
     for text in dataClaims {
       let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
       let node = try parts.dropLast().first.map {
-        try unwrap(NodeID($0), "--data-claim '\(text.shown())': must be NAME, or like worker-1=NAME")
+        try unwrap(NodeID($0.lowercased()), "--data-claim '\(text.shown())': must be NAME, or like worker-1=NAME")
       }
       try require(settings.dataClaims[node] == nil, "--data-claim '\(text.shown())': a node can have only one claim")
       settings.dataClaims[node] = try checked(parts[parts.count - 1], "--data-claim", name, like: "my-data")

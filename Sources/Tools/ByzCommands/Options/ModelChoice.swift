@@ -38,10 +38,11 @@ struct ModelChoice: ParsableArguments {
   func model(inRun path: String) throws -> ChosenModel {
     try checkingUsage {
       let directory = RunDirectory(path: RunDirectory.absolute(path))
-      let site = site ?? directory.site
-      try require(site != nil || topologyPath == nil && keys == nil, "--topology and --keys need --site")
+      try require(
+        site ?? directory.site != nil || topologyPath == nil && keys == nil, "--topology and --keys need --site")
       try require(!best || step == nil, "--best chooses the step itself; leave out one of --best and --step")
       let topology = try topologyPath.map { try readTopology(at: $0, of: directory) } ?? directory.readTopology()
+      let site = site.map(topology.site(typed:)) ?? directory.site
       guard let nodes = try trustedNodes(ofSite: site, in: topology) else {
         return try directory.namingOtherModels(in: topology) { try medianModel(in: directory, of: topology) }
       }
@@ -71,7 +72,9 @@ struct ModelChoice: ParsableArguments {
     let own = try topology.nodes(ofSite: site)
     guard let node else { return site == nil ? nil : own }
     let known = own.map(\.description).joined(separator: ", ")
-    return [try unwrap(own.first { $0.description == node }, "--node \(node.shown()): must be one of \(known)")]
+    return [
+      try unwrap(own.first { $0.description == node.lowercased() }, "--node \(node.shown()): must be one of \(known)")
+    ]
   }
 
   private func medianModel(in directory: RunDirectory, of topology: Topology) throws -> ChosenModel {

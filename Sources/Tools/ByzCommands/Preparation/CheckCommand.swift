@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzLaunch
+import ByzModels
 import ByzReport
 import ByzRunStore
 import ByzText
@@ -66,10 +67,13 @@ struct CheckCommand: Command {
     var problems = Preflight.missingData(
       for: here.isEmpty && topology.model.python == nil ? withCommonData : here, in: topology)
     problems += Preflight.missingCode(for: here, in: topology)
-    guard topology.isDescribed else { return problems }
-    problems += [VectorPlacement(topology).problem(running: here, in: "runs")].compactMap(\.self)
-    do { if !here.isEmpty { try InitialModel(of: topology).checkFit() } } catch { problems.append("\(error)") }
-    return problems
+    if here.isEmpty { return problems }
+    do {
+      if topology.model.python != nil { try Ledger.admit(topology.training.privacy) }
+      try InitialModel(of: topology).checkFit()
+    } catch { problems.append("\(error)") }
+    let shortage = topology.isDescribed ? VectorPlacement(topology).problem(running: here, in: "runs") : nil
+    return problems + [shortage].compactMap(\.self)
   }
 
   /// Accepts a topology for several hosts that lacks only keys: organisations check it before they create keys.

@@ -59,12 +59,14 @@ struct VerifyCommand: Command {
       isModel || !json && program == nil, "--json and --program are only for a model, whose name ends in .safetensors")
     // A missing file is an error, not an invalid one.
     try require(access(file, R_OK) == 0, "cannot read \(file): \(Errno.last)")
-    guard access(topology, F_OK) != 0, topology.typedHash.allSatisfy(\.isHexDigit) else {
+    // A forger could send a topology whose file has the digest as its name.
+    let typed = topology.typedHash
+    guard typed.allSatisfy(\.isHexDigit), typed.count == 64 || access(topology, F_OK) != 0 else {
       return try isModel ? report(checkModel()) : verifyProof()
     }
     let digest = try unwrap(
-      [UInt8](hexadecimal: topology.typedHash).flatMap { $0.count == 32 ? $0 : nil },
-      "'\(topology.shown())' is no file, and a digest has 64 digits, not \(topology.typedHash.count)")
+      [UInt8](hexadecimal: typed).flatMap { $0.count == 32 ? $0 : nil },
+      "'\(topology.shown())' is no file, and a digest has 64 digits, not \(typed.count)")
     try require(
       isModel && program == nil && overrides.fields.assignments.isEmpty,
       "a proof, --program and --set need the run's topology in place of its digest")

@@ -104,7 +104,8 @@ struct SweepCommand: Command {
       let topologies = combinations.compactMap { try? $0.topology.get() }
       // With --only, a file of --code may be for other combinations.
       if restrictions.isEmpty { try consent.checkNeed(in: topologies, from: path) }
-      for topology in topologies where !processes {
+      // The hosts of a job array have their own memory, and each task checks that.
+      for topology in topologies where !processes && (array.over == nil || array.task != nil) {
         try requireSimulable(topology, at: path)
       }
       try requireFiles(of: topologies, from: path, topologyPath: grid.topologyPath, code.sandbox)

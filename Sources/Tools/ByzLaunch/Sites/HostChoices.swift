@@ -40,7 +40,7 @@ package struct HostChoices: Codable, Equatable {
   ///
   /// - Throws: if it is invalid, or names a node of `topology` for which this host cannot choose that field.
   package mutating func set(_ field: Field, to argument: String, in topology: Topology) throws(Failure) {
-    let node = argument.firstIndex(of: "=").flatMap { NodeID(argument[..<$0]) }
+    let node = argument.firstIndex(of: "=").flatMap { NodeID(argument[..<$0].lowercased()) }
     let text = String(argument.dropFirst(node.map { "\($0)=".count } ?? 0))
     let permitted = try field == .address ? topology.quorums.serverIDs : topology.nodes(ofSite: site)
     guard node.map(permitted.contains) ?? (field != .address), !text.isEmpty else {

@@ -46,7 +46,7 @@ extension PublicKeyFile {
     }
     self.init(site: String(first.dropFirst(Self.heading.count)), keys: [:])
     for (number, words) in lines.dropFirst() {
-      guard words.count == 2, let node = NodeID(words[0]), let key = PublicKey(words[1]) else {
+      guard words.count == 2, let node = NodeID(words[0].lowercased()), let key = PublicKey(words[1]) else {
         throw Failure(description: "\(name):\(number): expected a node and its public key, and nothing else")
       }
       guard keys.updateValue(key, forKey: node) == nil else {

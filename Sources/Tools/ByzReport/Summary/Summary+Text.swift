@@ -126,7 +126,11 @@ extension RunSummary {
   /// wrapped between its metrics.
   private var headline: String {
     var lines = [outcomeText]
-    for metric in metricTexts {
+    // It tells of a site's other runs, so reports lack it.
+    let total = workers.filter(\.honest).compactMap(\.ledgerEpsilon).max().map {
+      String(format: "ledger total %.3f", $0)
+    }
+    for metric in metricTexts + [total].compactMap(\.self) {
       let last = lines.removeLast()
       // The next metric adds a comma.
       lines += "\(last), \(metric),".count <= Self.width ? ["\(last), \(metric)"] : ["\(last),", "    \(metric)"]
@@ -169,12 +173,11 @@ extension RunSummary {
   }
 
   /// The results of the final models, such as `accuracy 0.9612` and `loss 0.1295`, and the most that an honest worker
-  /// has spent on them, and on all runs of its ledger.
+  /// has spent on them.
   package var metricTexts: [String] {
     let epsilon = workers.filter(\.honest).compactMap(\.epsilon).max().map { String(format: "epsilon %.3f", $0) }
-    let total = workers.filter(\.honest).compactMap(\.ledgerEpsilon).max()
     return Evaluation.texts(accuracy: accuracy, loss: loss, metrics: metrics ?? [:], naming: classes ?? [])
-      + [epsilon, total.map { String(format: "ledger total %.3f", $0) }].compactMap(\.self)
+      + [epsilon].compactMap(\.self)
   }
 
   /// The workers that have shared how good the global model is on their own data.

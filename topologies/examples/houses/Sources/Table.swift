@@ -26,7 +26,11 @@ func readTable(_ file: URL, columns: [String]) throws -> [[Float]] {
   if let row = rows.first(where: { $0.cells.count != header.count }) {
     throw InvalidTable(description: "\(file.path):\(row.number): \(row.cells.count) cells, not \(header.count)")
   }
-  let hasCommas = separator != "," && rows.contains { row in positions.contains { row.cells[$0].contains(",") } }
+  let marked = rows.flatMap { row in positions.map { row.cells[$0] } }.filter { $0.contains(where: ".,".contains) }
+  if separator != ",", let cell = marked.first, marked.allSatisfy({ $0.contains(/^-?[1-9]\d{0,2}[.,]\d{3}$/) }) {
+    throw InvalidTable(description: "\(file.path): '\(cell)' may have a thousands separator; save the numbers without")
+  }
+  let hasCommas = separator != "," && marked.contains { $0.contains(",") }
   return try rows.map { number, cells in
     try positions.map { position in
       let cell = cells[position]

@@ -2,6 +2,7 @@
 
 import csv
 import functools
+import re
 
 import numpy as np
 
@@ -28,8 +29,10 @@ def read(path):
     if uneven := [row for row in rows if len(row) != len(names)]:
         raise ValueError(f"patients.csv has {len(names)} columns, and a row with {len(uneven[0])} cells")
     cells = np.array(rows)[:, [names.index(name) for name in [*COLUMNS, "ill"]]]
-    if separator != "," and {",", "."} <= set("".join(cells.flat)):
-        raise ValueError("patients.csv has numbers with commas and with points; save it without thousands separators")
+    marked = [cell for cell in cells.flat if {",", "."} & set(cell)] if separator != "," else []
+    is_ambiguous = marked and all(re.fullmatch(r"-?[1-9]\d{0,2}[.,]\d{3}", cell) for cell in marked)
+    if is_ambiguous or {",", "."} <= set("".join(marked)):
+        raise ValueError("the numbers in patients.csv may have thousands separators; save them without")
     numbers = np.asarray_chkfinite((cells if separator == "," else np.char.replace(cells, ",", ".")).astype(float))
     return np.split(numbers, [HELD_OUT, 2 * HELD_OUT])
 
