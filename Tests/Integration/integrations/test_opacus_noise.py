@@ -22,7 +22,7 @@ model, optimizer, loader = opacus.PrivacyEngine().make_private(
 print(torch.rand(1), file=open(f"HOME/global-{run.worker.index}", "w"))
 for _ in run.epochs(1, optimizer):
     torch.manual_seed(0)
-    for x, y in loader:
+    for x, y in run.loader(loader):
         optimizer.zero_grad()
         torch.nn.functional.mse_loss(model(x), y).backward()
         optimizer.step()

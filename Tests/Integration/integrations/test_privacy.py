@@ -111,7 +111,7 @@ def test_the_gradient_is_the_clipped_sum_with_noise(tmp_path):
         answer = node.answer()
         found = node.vectors[1].copy()
         assert "example" not in node.printed()
-    assert answer.keys() == {"loss", "epsilon"}
+    assert answer.keys() == {"loss", "epsilon", "ledger_epsilon"}
     assert answer["loss"] is None
     module = nn.Sequential(nn.Linear(4, 4), nn.ReLU(), nn.Linear(4, 3))
     total = 0
@@ -185,8 +185,8 @@ def test_a_strange_example_does_not_change_the_others(tmp_path, loss, input, tar
             privacy.gaussian = lambda count: torch.zeros(count, dtype=torch.float64)
             classifier(data=(inputs[:count], targets[:count]), loss=loss, **options)()
 
-        with private_node(program, tmp_path / str(count), {"noise": 1, "clip": 1000}, batch=count) as node:
-            return count * node.gradient(node.start())[0]
+        with private_node(program, tmp_path / str(count), {"noise": 1, "clip": 1000}, batch=300) as node:
+            return 300 * node.gradient(node.start())[0]
 
     others = total(300)
     own = 0 if target != 1 else (total(301) - others)
@@ -373,7 +373,7 @@ def test_a_small_site_is_warned_before_anything_is_spent(tmp_path):
 
     with private_node(program, tmp_path, workers=2, batch=64, steps=100) as node:
         (warning,) = node.survey()["warnings"]
-    assert re.match("with 50 examples, worker-1 adds .* train without this site", warning)
+    assert re.match("with about 50 examples, worker-1 adds .* train without this site", warning)
     assert charged(tmp_path) == 0
 
 

@@ -161,7 +161,8 @@ def plant_statistics_of_the_module():
 
 
 def plant_counted_examples():
-    mechanism.declared_examples = lambda _: None
+    plant_chosen_examples()
+    plan.rounded = lambda examples: examples
 
 
 def plant_chosen_examples():
