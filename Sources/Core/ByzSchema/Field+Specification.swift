@@ -36,11 +36,11 @@ extension Field {
     _ parameters: Field, named name: String, _ example: String, _ sole: String?
   ) -> Specification {
     if let sole, parameters.value?.text != nil {
-      return Specification(name: name.shown(), parameters: [sole: parameters.number(in: .finite, defaultValue: 0)])
+      return Specification(name: name.shown(), parameters: [sole: parameters.number(in: .finite) ?? 0])
     }
     var values: [String: Double] = [:]
     for entry in parameters.entries(wanted: "a mapping from parameters to numbers, such as {\(example): 10}") {
-      values[entry.key.shown()] = parameters.member(entry).number(in: .finite, defaultValue: 0)
+      values[entry.key.shown()] = parameters.member(entry).number(in: .finite) ?? 0
     }
     return Specification(name: name.shown(), parameters: values)
   }

@@ -1,8 +1,8 @@
 // ByzSchema has the tools to read, validate and describe a YAML document, such as the topology file of a run. It does
 // not parse YAML, and other modules declare the actual fields. A `Tree` is a parsed value in which each part has an
-// `Origin`: a line of a file, or a command-line option. A `Field` reads one part as a typed value, and a `Section`
-// reads a mapping with known keys. A `FieldDeclaration` defines a field once for reading, writing, the JSON Schema (a
-// `JSONValue`) and the digest, which is a hash of the settings that all nodes must share.
+// `Origin`: a line of a file, or a command-line option. A `Field` reads one part as a typed value, and a `Form`
+// also writes and describes that type. A `FieldDeclaration` defines a field once for reading, writing, the JSON Schema
+// (a `JSONValue`) and the digest, which is a hash of the settings that all nodes must share.
 //
 // Reading a field never throws. It adds any error to a shared `Problems`, and returns nil or a placeholder, so that one
 // pass finds all errors. Call `Problems.throwIfAny()`, which throws a `TopologyError`, before you use the values. A
@@ -21,14 +21,16 @@ package struct Field {
   package let value: Tree?
   package let problems: Problems
   /// Whether the parent is not a mapping, which has been reported already.
-  package let isParentInvalid: Bool
+  package private(set) var isParentInvalid = false
+  /// The absolute path of the directory to which the document's paths are relative.
+  package let directory: String
 
-  package init(path: String, origin: Origin, value: Tree?, problems: Problems, isParentInvalid: Bool = false) {
+  package init(path: String = "", origin: Origin, value: Tree?, problems: Problems, directory: String = "/") {
     self.path = path
     self.origin = origin
     self.value = value.flatMap { $0.isNull ? nil : $0 }
     self.problems = problems
-    self.isParentInvalid = isParentInvalid
+    self.directory = directory
   }
 
   package func report(_ message: String) { problems.add(line(message), message: message) }
@@ -74,20 +76,15 @@ package struct Field {
 // MARK: - Single values
 
 extension Field {
-  package func integer(in range: ClosedRange<Int>, defaultValue: Int) -> Int {
-    let number = read("an integer from \(range.lowerBound) to \(range.upperBound)") { tree -> Int? in
-      guard let number = tree.plainText.flatMap(Field.integer), range.contains(number) else { return nil }
-      return number
+  package func integer(in range: ClosedRange<Int>) -> Int? {
+    read("an integer from \(range.lowerBound) to \(range.upperBound)") { tree in
+      tree.plainText.flatMap(Field.integer).flatMap { range.contains($0) ? $0 : nil }
     }
-    return number ?? defaultValue
   }
 
-  package func number(in bounds: NumberBounds, defaultValue: Double) -> Double {
-    let number = read(bounds.description) { tree -> Double? in
-      guard let number = tree.plainText.flatMap(Field.decimal), bounds.contains(number) else { return nil }
-      return number
+  package func number(in bounds: NumberBounds) -> Double? {
+    read(bounds.description) { tree in tree.plainText.flatMap(Field.decimal).flatMap { bounds.contains($0) ? $0 : nil }
     }
-    return number ?? defaultValue
   }
 
   package func text() -> String? { read("a string", \.text) }
@@ -173,67 +170,50 @@ extension [String] {
 
 // MARK: - Mappings and lists
 
-/// A mapping with known keys: the cases of `Key`, or strings.
-package struct Section<Key> {
-  package let field: Field
-  private let entries: [Tree.Entry]
-  private let isParentInvalid: Bool
-
-  /// Reads `field` as a mapping. Reports any other kind of value, and unknown keys.
-  package init(_ field: Field, known: [String]) {
-    self.field = field
-    entries = field.entries(wanted: "a mapping with the keys \(known.joined(separator: ", "))")
-    isParentInvalid = field.value.map { $0.entries == nil } ?? field.isParentInvalid
-    for entry in entries where !known.contains(entry.key) {
-      let member = field.member(entry)
-      // Advice takes long to find, and only the first problems are shown.
-      guard field.problems.lines.count < TopologyError.maxShown else {
-        member.report("unknown key")
-        continue
-      }
-      let advice =
-        entry.key.contains(":")
-        ? "put a space after the colon"
-        : Vocabulary.field.advice(about: entry.key, at: member.path, among: known)
-          ?? field.problems.misplacement(of: entry.key)
-      member.report("unknown key; \(advice ?? "known keys: \(known.joined(separator: ", "))")")
-    }
-  }
-
-  fileprivate func member(_ name: String) -> Field {
-    guard let entry = entries.last(where: { $0.key == name }) else {
-      return Field(
-        path: field.memberPath(name), origin: field.origin, value: nil, problems: field.problems,
-        isParentInvalid: isParentInvalid)
-    }
-    return field.member(entry)
-  }
-}
-
-extension Section where Key: RawRepresentable<String> & CaseIterable {
-  package init(_ field: Field) { self.init(field, known: Key.allCases.map(\.rawValue)) }
-
-  package subscript(key: Key) -> Field { member(key.rawValue) }
-}
-
-extension Section<String> {
-  package subscript(key: String) -> Field { member(key) }
-}
-
 extension Field {
+  /// Reports a value that is no mapping, and keys that are not `known`. Returns this field.
+  @discardableResult package func expect(keys known: [String]) -> Field {
+    let list = known.joined(separator: ", ")
+    for entry in entries(wanted: "a mapping with the keys \(list)") where !known.contains(entry.key) {
+      // Advice takes long to find, and only the first problems are shown.
+      let advice = problems.lines.count < TopologyError.maxShown ? advice(about: entry, among: known) : nil
+      member(entry).report("unknown key; \(advice ?? "known keys: \(list)")")
+    }
+    return self
+  }
+
+  private func advice(about entry: Tree.Entry, among known: [String]) -> String? {
+    if entry.key.contains(":") { return "put a space after the colon" }
+    return Vocabulary.field.advice(about: entry.key, at: member(entry).path, among: known)
+      ?? problems.misplacement(of: entry.key)
+  }
+
+  /// The field `key` of this mapping.
+  package subscript(key: String) -> Field {
+    if let entry = value?.entries?.last(where: { $0.key == key }) { return member(entry) }
+    var missing = child(key, at: origin, nil)
+    missing.isParentInvalid = value.map { $0.entries == nil } ?? isParentInvalid
+    return missing
+  }
+
+  /// Reports `message` for each of `keys` that this mapping has.
+  package func refuse(_ keys: [String], _ message: String) {
+    for key in keys where self[key].value != nil { self[key].report(message) }
+  }
+
   /// The entries of a mapping, in order; empty if not given, and after an error.
   package func entries(wanted: String) -> [Tree.Entry] { read(wanted, \.entries) ?? [] }
 
   /// The items of a list, in order; nil if not given, and after an error.
   package func items() -> [Field]? {
-    read("a list", \.items)?.enumerated().map { index, item in
-      Field(path: memberPath("\(index)"), origin: item.origin, value: item, problems: problems)
-    }
+    read("a list", \.items)?.enumerated().map { child("\($0)", at: $1.origin, $1) }
   }
 
-  package func member(_ entry: Tree.Entry) -> Field {
-    Field(path: memberPath(entry.key.shown()), origin: entry.origin, value: entry.value, problems: problems)
-  }
+  package func member(_ entry: Tree.Entry) -> Field { child(entry.key.shown(), at: entry.origin, entry.value) }
 
-  package func memberPath(_ key: String) -> String { path.isEmpty ? key : "\(path).\(key)" }
+  private func child(_ key: String, at origin: Origin, _ value: Tree?) -> Field {
+    Field(
+      path: path.isEmpty ? key : "\(path).\(key)", origin: origin, value: value, problems: problems,
+      directory: directory)
+  }
 }

@@ -54,8 +54,6 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
       "max_megabytes", \.maxMegabytes, in: 1...10_000,
       "The largest size of a program's files: those that are copied for a host, a site, a sweep or a worker."),
   ]
-
-  init(_ field: Field) { Self.fields.read(Section(field, known: Self.fields.map(\.key)), into: &self) }
 }
 
 extension Field {

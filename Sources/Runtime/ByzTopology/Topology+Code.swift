@@ -126,16 +126,14 @@ package struct CodeConsent: Sendable {
     var tree = Tree(content: .mapping([]), origin: origin)
     for assignment in assignments { try? Assignment(option: assignment).apply(to: &tree) }
     let faultOptions = faults.compactMap { try? Tree.Entry(fault: $0) }
-    let directory = TopologyFile(path: path).directory
-    let root = Field(path: "", origin: origin, value: tree, problems: Problems())
-    func field(_ names: String...) -> Field { names.reduce(root) { Section<String>($0, known: [$1])[$1] } }
+    let root = Field(origin: origin, value: tree, problems: Problems(), directory: TopologyFile(path: path).directory)
     let functions =
-      [field("training", "aggregation").aggregationRule(in: directory)?.specification.rule].compactMap(\.self)
-      + FaultValues(field("faults"), options: faultOptions, directory: directory).allParts
-    let app = field("model", "flower").path(in: directory).map { ProgramSource(named: $0).path }
+      [root["training"]["aggregation"].aggregationRule()?.specification.rule].compactMap(\.self)
+      + FaultValues(root["faults"], options: faultOptions).allParts
+    let app = root["model"]["flower"].filePath().map { ProgramSource(named: $0).path }
     var consent = self
     consent.optionFiles +=
-      [field("model", "python").path(in: directory), app].compactMap(\.self)
+      [root["model"]["python"].filePath(), app].compactMap(\.self)
       + functions.compactMap { CustomFunction($0) }.filter(\.isInFile).map(\.location)
     // `rules.py` in an option means the user's own file, not one in the run directory.
     if case .run(let run) = location { consent.optionFiles.removeAll { $0.isWithin(run) } }

@@ -67,16 +67,7 @@ extension Topology {
   ///
   /// Signatures cover its hash, so the text of a stored run must never change. See `EarlierReleases`.
   package var digestInput: String {
-    var lines = ["byzsgd topology 4", "run id '\(runID ?? "")'", "seed \(seed)"] + model.digestInput
-    lines.append("protocol \(protocolKind)")
-    if initialModel != nil { lines.append("initial model") }
-    lines += TrainingParameters.fields.digestLines(of: training) + ["aggregation \(portableRule)"]
-    lines += ["servers \(quorums.servers.digestInput)", "workers \(quorums.workers.digestInput)"]
-    lines += ProtocolSettings.fields.digestLines(of: settings)
-    if agreesOnInputs { lines.append("delta ms \(settings.deltaMilliseconds)") }
-    lines += ProtocolSettings.checkpointFields.digestLines(of: settings).map { "checkpoint \($0)" }
-    lines += publicKeys.sorted { $0.key < $1.key }.map { "key \($0.key) \($0.value)" }
-    return spelled(lines).map { "\($0)\n" }.joined()
+    spelled(["byzsgd topology 4"] + Self.fields.digestLines(of: self)).map { "\($0)\n" }.joined()
   }
 
   /// `lines` as the digest and the terms have them.
@@ -90,12 +81,5 @@ extension String {
   fileprivate var asOneLine: String {
     let escapes: [Unicode.Scalar: String] = ["\n": #"\n"#, "\r": #"\r"#, "\\": #"\\"#]
     return unicodeScalars.map { escapes[$0] ?? String($0) }.joined()
-  }
-}
-
-extension Group {
-  fileprivate var digestInput: String {
-    let ids = hasGaps ? " ids \(indices.map(String.init).joined(separator: " "))" : ""
-    return "\(count) \(byzantine) \(awaitsAll ? "all" : "\(quorum)")\(ids)"
   }
 }

@@ -29,18 +29,9 @@ extension Topology {
 
   /// The same run with another common data directory.
   package func readingData(in path: String) -> Topology {
-    with {
-      if var python = model.python {
-        python.dataPath = path
-        $0.model = python
-      } else if var network = model as? NeuralNetwork {
-        network.dataPath = path
-        $0.model = network
-      } else if var compiled = model as? SwiftModel {
-        compiled.dataPath = path
-        $0.model = compiled
-      }
-    }
+    guard var moved = model as? any DataWorkload else { return self }
+    moved.dataPath = path
+    return with { $0.model = moved }
   }
 
   /// A line for each field, as in `training.steps: 200` or `server-0.address: "tcp://alpha:443"`.

@@ -64,9 +64,7 @@ extension Topology {
     + "and check that file with \(executableName) verify"
 
   /// The data directory of the nodes that have none of their own; nil for a model without data.
-  package var commonDataPath: String? {
-    model.python?.dataPath ?? (model as? NeuralNetwork)?.dataPath ?? (model as? SwiftModel)?.dataPath
-  }
+  package var commonDataPath: String? { (model as? any DataWorkload)?.dataPath }
 
   package func hasData(_ node: NodeID) -> Bool { nodes[node]?.hasNoData != true }
 

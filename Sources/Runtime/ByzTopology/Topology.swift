@@ -171,6 +171,8 @@ package enum ProgramDefault: String, CaseIterable, Sendable {
   case memoryCheckEvery = "quorum.memory_check_every", graceShare = "quorum.grace_share"
   case momentumCoefficient = "training.momentum.coefficient"
 
+  var path: [String] { rawValue.split(separator: ".").map(String.init) }
+
   /// Those that follow from the number of steps.
   static let ofLength: [Self] = [
     .evaluateEvery, .gatherEvery, .memoryCheckEvery, .checkpointEvery, .graceShare, .momentumCoefficient,

@@ -3,14 +3,18 @@ import ByzSystem
 import ByzText
 
 extension Field {
-  /// The absolute path; relative paths start at `directory`. Nil if none is given.
-  package func path(in directory: String) -> String? {
+  /// The absolute path; nil if none is given.
+  package func filePath() -> String? {
     guard let path = text() else { return nil }
     guard !path.isEmpty, !path.unicodeScalars.contains("\0") else {
       return fail("must be a path, not '\(path.shown())'")
     }
     return typedPath(path, in: directory)
   }
+}
+
+extension Form<String> {
+  package static var path: Form { .text { $0.filePath() } }
 }
 
 extension Specification {

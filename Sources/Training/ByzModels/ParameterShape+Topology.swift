@@ -31,17 +31,16 @@ extension [ParameterShape] {
   }
 }
 
-extension Sequence<ParameterShape> {
-  /// The shapes by name, as in `{weight: [10, 784]}`.
-  package var yaml: String { "{\(map { "\($0.name.yamlScalar): \($0.shape)" }.joined(separator: ", "))}" }
-}
-
-extension Field {
-  /// Reads shapes by name, and reports any other value.
-  package func tensors() -> [ParameterShape] {
-    entries(wanted: "shapes by name, such as {weight: [10, 784]}").map { entry in
-      let lengths = member(entry).items() ?? []
-      return ParameterShape(entry.key, lengths.map { $0.integer(in: 1...Int(Int32.max), defaultValue: 1) }, fanIn: 1)
-    }
+extension Form<[ParameterShape]> {
+  /// Shapes by name, as in `{weight: [10, 784]}`.
+  package static var tensors: Form {
+    let lengths = Form<[Int]>.list(of: .integer(in: 1...Int(Int32.max)), "a length")
+    return Form(
+      .mapping(from: ".*", to: lengths.schema), yaml: { $0.map { "\($0.name.yamlScalar): \($0.shape)" }.yamlMapping },
+      read: { field in
+        field.entries(wanted: "shapes by name, such as {weight: [10, 784]}").map {
+          ParameterShape($0.key, lengths.read(field.member($0)) ?? [], fanIn: 1)
+        }
+      })
   }
 }

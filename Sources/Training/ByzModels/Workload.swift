@@ -79,8 +79,8 @@ package protocol Workload: Hashable, Sendable {
   /// The settings on which all nodes must agree, one per line.
   var digestInput: [String] { get }
 
-  /// The sections `model` and `data` of a topology, one per line.
-  var yaml: [String] { get }
+  /// The values of a topology's sections `model` and `data`.
+  var yaml: (model: String, data: String?) { get }
 }
 
 extension Workload {
@@ -225,30 +225,6 @@ package struct WorkloadRun: Sendable {
     self.state = state
     self.common = common
   }
-}
-
-/// A kind of workload that a topology can name.
-package protocol WorkloadKind: Workload {
-  /// Its keys in the section `model`.
-  static var keys: [String] { get }
-  /// The leading `keys` that select this kind. A topology must have one of them.
-  static var identifyingKeys: [String] { get }
-  /// An object with the JSON Schema of each key.
-  static var schema: JSONValue { get }
-  /// Whether the topology can have a section `data`, and nodes their own data directories.
-  static var hasData: Bool { get }
-
-  /// Reads the sections `model` and `data`. Paths are relative to `directory`. Returns nil after it has reported an
-  /// error.
-  static func read(_ model: Section<String>, data: Field, directory: String) -> Self?
-
-  /// Reports fields that are invalid for this number of workers.
-  func check(_ model: Section<String>, workers: Int)
-}
-
-extension WorkloadKind {
-  /// By default, only the first key.
-  package static var identifyingKeys: [String] { [keys[0]] }
 }
 
 /// The result of a worker's mini-batch.

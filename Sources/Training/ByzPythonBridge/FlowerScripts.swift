@@ -46,7 +46,7 @@ package struct FlowerScripts: Hashable, Sendable {
   package var yaml: [String] { zip(Self.keys, all).map { "\($0): \($1.command.yamlScalar)" } }
 
   /// Reads the fields, and reports their errors. Nil if the model has none.
-  static func read(_ model: Section<String>) -> FlowerScripts? {
+  static func read(_ model: Field) -> FlowerScripts? {
     let client = FlowerScript.read(model["client"])
     if client != nil, model["server"].value == nil {
       model["client"].report("also needs model.server, the script that calls start_server")

@@ -4,8 +4,8 @@ import ByzText
 /// The values of a field such as `run_config`. They reach the app as arguments, in the syntax of `flwr run`, so they
 /// are shown and compared wherever arguments are.
 package struct FlowerSettings: Hashable, Sendable {
-  /// The fields of the section `model`, and that of a node.
-  package static let modelKeys = ["run_config", "node_config", "roles", "metric_names"], nodeKey = "node_config"
+  /// The field that a node can have, too.
+  package static let nodeKey = "node_config"
 
   private struct Setting: Hashable {
     let key: String
@@ -13,12 +13,12 @@ package struct FlowerSettings: Hashable, Sendable {
     let value: String
   }
 
-  private let field: String
+  fileprivate let field: String
   private var settings: [Setting] = []
 
   /// Reads the field called `name`, and reports its errors. Nil if it has no values, except for an empty
   /// `node_config`, which says that clients get no keys.
-  package init?(_ name: String, in field: Field) {
+  fileprivate init?(_ name: String, in field: Field) {
     self.field = name
     add(field, prefix: "")
     if settings.isEmpty, name != Self.nodeKey || field.value == nil { return nil }
@@ -50,7 +50,13 @@ package struct FlowerSettings: Hashable, Sendable {
     ["--\(field.replacing("_", with: "-"))", settings.map { "\($0.key)=\($0.value)" }.joined(separator: " ")]
   }
 
-  var yaml: String { "\(field): {\(settings.map { "\($0.key.yamlScalar): \($0.value)" }.joined(separator: ", "))}" }
+  fileprivate var yaml: String { settings.map { "\($0.key.yamlScalar): \($0.value)" }.yamlMapping }
+}
 
-  package static let schema: JSONValue = ["type": ["object", "null"]]
+extension FieldDeclaration<ProgramOptions> {
+  package static func flowerSettings(_ key: String, _ meaning: String) -> Self {
+    Self(
+      key, meaning, schema: ["type": ["object", "null"]], yaml: { $0.settings.first { $0.field == key }?.yaml },
+      read: { field, options in options.settings += [FlowerSettings(key, in: field)].compactMap(\.self) })
+  }
 }

@@ -26,7 +26,7 @@ struct FrozenSamples: Hashable, Sendable {
 
   /// Reads `model.frozen`, and reports its errors.
   init?(_ field: Field) {
-    let section = Section<String>(field, known: ["seed", "from_file", "samples"])
+    let section = field.expect(keys: ["seed", "from_file", "samples"])
     let values = (section["samples"].items() ?? []).compactMap { $0.text().flatMap(Double.init) }
     guard let seed = section["seed"].text().flatMap({ UInt64($0) }) else { return nil }
     self.init(seed: seed, areFromFile: section["from_file"].text() == "true", values: values)
@@ -34,7 +34,7 @@ struct FrozenSamples: Hashable, Sendable {
 
   var yaml: String {
     let samples = values.map(\.description).joined(separator: ", ")
-    return "frozen: {seed: \(seed), from_file: \(areFromFile), samples: [\(samples)]}"
+    return "{seed: \(seed), from_file: \(areFromFile), samples: [\(samples)]}"
   }
 
   /// The name of the first tensor in which `other` differs; nil if none does, or if it has another origin.

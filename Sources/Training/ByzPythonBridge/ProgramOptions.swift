@@ -27,13 +27,6 @@ package struct ProgramOptions: Hashable, Sendable {
     self.processes = processes
   }
 
-  /// Reads the fields, and reports their errors.
-  package init(arguments: Field, processes: Field, stepLimit: Field) {
-    stepLimitMilliseconds = stepLimit.value.map { _ in stepLimit.integer(in: Self.stepLimits, defaultValue: 1_000) }
-    self.arguments = arguments.programArguments()
-    self.processes = processes.value.map { _ in processes.integer(in: Self.processCounts, defaultValue: 1) }
-  }
-
   /// The same options without `processes` and the time limit, which each host of a consortium chooses for itself.
   package var withoutChoicesOfHosts: ProgramOptions {
     var options = self
@@ -44,14 +37,6 @@ package struct ProgramOptions: Hashable, Sendable {
 
   /// The arguments with those for `settings`.
   package var allArguments: [String] { settings.flatMap(\.arguments) + arguments }
-
-  /// The fields that are stated, as `key: value`.
-  package var yaml: [String] {
-    (arguments.isEmpty ? [] : ["arguments: \(arguments.yamlList)"]) + (processes.map { ["processes: \($0)"] } ?? [])
-      + (stepLimitMilliseconds.map { ["step_limit_ms: \($0)"] } ?? []) + settings.map(\.yaml)
-  }
-
-  package static let argumentsSchema = JSONValue.items(.either(.anyText, .number(in: .finite)))
 }
 
 /// Where a Flower app or a sealed program runs. `workspace.py` makes its working directory.
@@ -114,12 +99,13 @@ package struct FlowerContext: Encodable, Hashable, Sendable {
   }
 }
 
-extension Field {
-  /// Reads a list of command-line arguments. Numbers keep their spelling.
-  func programArguments() -> [String] {
-    (items() ?? []).compactMap { item in
-      guard let text = item.required("an argument, in quotes if it is empty or null").text() else { return nil }
-      return text.unicodeScalars.contains("\0") ? item.fail("an argument cannot contain the character NUL") : text
+extension Form<[String]> {
+  /// Command-line arguments. Numbers keep their spelling.
+  package static var arguments: Form {
+    var argument = Form<String>.text { $0.text() }.checked { text, field in
+      if text.unicodeScalars.contains("\0") { field.report("an argument cannot contain the character NUL") }
     }
+    argument.schema = .either(.anyText, .number(in: .finite))
+    return .list(of: argument, "an argument, in quotes if it is empty or null").omitting([])
   }
 }

@@ -23,13 +23,13 @@ package struct PythonModel: Hashable, Sendable {
   /// The absolute path of the data directory. Nodes can have their own.
   package var dataPath: String
   /// What the program trains; nil until `described(seed:)` has found out.
-  private(set) var description: PythonDescription?
+  var description: PythonDescription?
   /// How the program's `worker.share` divides a common data set.
   package var partition = DataPartition.equal
   /// How the program is started at all nodes.
-  package private(set) var options = ProgramOptions()
+  package internal(set) var options = ProgramOptions()
   /// The arguments that follow those of a node.
-  package private(set) var lastArguments: [String] = []
+  package internal(set) var lastArguments: [String] = []
 
   package var source: ProgramSource { program.source }
 
@@ -135,15 +135,6 @@ package struct PythonModel: Hashable, Sendable {
     throw PythonError(program: program.path, problem: problem, isFinal: true)
   }
 
-  /// The fields of the section `model` that describe what the program trains. Empty if that is unknown.
-  package var descriptionFields: [String] {
-    guard let description else { return [] }
-    return (description.hasOwnOptimizer ? ["optimizer: own"] : []) + (loop == .script ? ["loop: own"] : []) + [
-      "loss: \(description.loss.yamlScalar)", "tensors: \(tensors.dropLast(description.statistics).yaml)",
-      "statistics: \(tensors.suffix(description.statistics).yaml)",
-    ] + description.names.yaml + [description.frozen?.yaml].compactMap(\.self)
-  }
-
   /// The same model with a new description by its program.
   ///
   /// - Throws: an error in the program.
@@ -245,148 +236,4 @@ extension PythonModel: Workload {
 
   /// The program's evaluation.
   package func evaluator(in run: WorkloadRun) throws -> any Evaluator { PythonEvaluator(model: self, run: run) }
-
-  /// What the program trains. The program itself can differ between nodes.
-  package var digestInput: [String] {
-    guard let description else { return ["model python"] + partition.digestInput }
-    return partition.digestInput + ["model python loss \(description.loss) statistics \(description.statistics)"]
-      + (description.hasOwnOptimizer ? ["optimizer own"] : []) + (loop == .script ? ["loop own"] : [])
-      + tensors.map { "tensor \($0.name) \($0.shape)" } + description.names.yaml
-  }
-
-  /// The program with its tensors, so that a reader need not run it.
-  package var yaml: [String] {
-    let last = lastArguments.isEmpty ? [] : ["last_arguments: \(lastArguments.yamlList)"]
-    let fields = source.yaml + options.yaml + last + descriptionFields
-    return [
-      "model: {\(fields.joined(separator: ", "))}",
-      "data: {path: \(dataPath.yamlScalar), partition: \("\(partition)".yamlScalar)}",
-    ]
-  }
-}
-
-extension PythonModel: WorkloadKind {
-  package static let identifyingKeys = ["python", "flower"]
-  /// The keys that only a Flower app has.
-  package static let flowerKeys = FlowerScripts.keys + FlowerSettings.modelKeys
-  package static let keys =
-    identifyingKeys + flowerKeys + [
-      "loss", "optimizer", "loop", "tensors", "statistics", "processes", "arguments", "last_arguments",
-      "columns", "classes", "frozen", "step_limit_ms",
-    ]
-  package static let hasData = true
-
-  package static var schema: JSONValue {
-    let shapes = JSONValue.mapping(from: ".*", to: .items(.integer(in: 1...Int(Int32.max))))
-    let written = " `byzsgd describe` writes it here.\(DigestScope.sentence)"
-    return [
-      "python": .anyText.described(
-        "The Python file with [your own model and data](../guides/own-models.md), which calls `byzsgd.train`, "
-          + "`byzsgd.join` or `byzsgd.tasks`. Each node runs its own copy, which must be beside the topology, in a "
-          + "subdirectory there, or named with `--code`."
-      ),
-      "flower": .anyText.described(
-        "The directory of [a Flower app](../guides/flower.md), in place of `python`. It must be that of the topology, "
-          + "be in it, or be named with `--code`. A round is a step, and by default each step is evaluated, saved and "
-          + "ends with a gather. Without `training.steps`, the run has the app's number of rounds."),
-      "server": .anyText.described(
-        "For [a Flower app of scripts](../guides/flower.md#scripts): the one that calls `start_server` or "
-          + "`start_simulation`, with its arguments, such as `server.py --rounds 3` or `-m app.server`."),
-      "client": .anyText.described(
-        "The script that calls `start_client`, such as `\"client.py --id {index}\"`. `{index}` is the worker's index, "
-          + "and `{count}` the number of workers. The `arguments` of the model and of the worker follow."),
-      "run_config": FlowerSettings.schema.described(
-        "For a Flower app: numbers, texts and booleans by name, which replace those of `[tool.flwr.app.config]`."),
-      "node_config": FlowerSettings.schema.described(
-        "For a Flower app: the `context.node_config` of all workers. The values `\"{index}\"` and `\"{count}\"` become "
-          + "the worker's index and the number of workers. A worker with neither a `node_config` nor [data of its own]"
-          + "(../guides/flower.md#the-node-configuration) gets these as `partition-id` and `num-partitions`."),
-      "roles": FlowerSettings.schema.described(
-        "For a Flower app: `trained`, `statistic` or `counter` for [arrays whose names do not show their role]"
-          + "(../guides/flower.md#statistics-and-counters), by name or by a pattern such as `\"*.mean\"`."),
-      "metric_names": FlowerSettings.schema.described(
-        "For a Flower app: [its own names](../guides/flower.md#names-of-metrics) for the metrics `loss`, `accuracy`, "
-          + "`train_loss` and `examples`."),
-      "processes": .integer(in: ProgramOptions.processCounts).described(
-        "For a program that calls `byzsgd.join`: each worker runs it under `torchrun` with this number of ranks."),
-      "step_limit_ms": .integer(in: ProgramOptions.stepLimits).described(
-        "A worker [restarts its program](../guides/failures.md#programs-that-fail) "
-          + "if that computes one step for longer, and a node gives up an evaluation that takes longer. Each site "
-          + "chooses its own limit. Default: none."),
-      "arguments": ProgramOptions.argumentsSchema.described("The program's command-line arguments, at all nodes."),
-      "last_arguments": ProgramOptions.argumentsSchema.described(
-        "Arguments that follow those of the model and of the node. What follows `--` in a command replaces them."),
-      "loss": .anyText.described("The name of the program's loss.\(written)"),
-      "optimizer": .choice(of: ["own"]).described("Set to `own` if the program has its own optimizer.\(written)"),
-      "loop": .choice(of: ["own"]).described(
-        "Set to `own` if the program has its own training loop, and calls `byzsgd.join`.\(written)"),
-      "tensors": shapes.described("The trained tensors: shapes by name.\(written)"),
-      "columns": .items(.items(.anyText)).described(
-        "For each table in an example, the [names of its columns](python-models.md#columns-and-classes).\(written)"),
-      "classes": .items(.anyText).described("The names of the classes, in the order of their numbers.\(written)"),
-      "frozen": (["type": ["object", "null"]] as JSONValue).described(
-        "A few values of each frozen tensor, and the seed of the model that had them. A program with other values does "
-          + "not train. `byzsgd describe` writes it here."),
-      "statistics": shapes.described(
-        "Tensors that are measured and not trained, such as running means: shapes by name.\(written)"),
-    ]
-  }
-
-  package static func read(_ model: Section<String>, data: Field, directory: String) -> PythonModel? {
-    let section = Section<String>(data, known: ["dataset", "path", "partition", "validation"])
-    if section["validation"].value != nil {
-      section["validation"].report("a Python program has its own validation data; pass validate= there instead")
-    }
-    if section["dataset"].value != nil {
-      section["dataset"].report("a Python program loads its own data set; leave it out")
-    }
-    guard let source = source(in: model, directory: directory) else { return nil }
-    let isApp = source.isFlowerApp
-    let dataPath = section["path"].path(in: directory) ?? (isApp ? source.directory : directory)
-    let partition = DataPartition.read(section["partition"])
-    if isApp, partition != .equal { section["partition"].report("a Flower app divides its data itself; leave it out") }
-    for key in isApp ? ["processes"] : flowerKeys where model[key].value != nil {
-      model[key].report("applies only to a model with '\(isApp ? "python" : "flower")'")
-    }
-    var options = ProgramOptions(
-      arguments: model["arguments"], processes: model["processes"], stepLimit: model["step_limit_ms"])
-    options.settings = FlowerSettings.modelKeys.compactMap { FlowerSettings($0, in: model[$0]) }
-    var description: PythonDescription?
-    if model["tensors"].value == nil {
-      for key in ["loss", "optimizer", "loop", "statistics", "columns", "classes", "frozen"]
-      where model[key].value != nil {
-        model[key].report(
-          "has no effect without tensors; leave it out, or run \(executableName) describe, which writes all of them")
-      }
-    } else {
-      let statistics = model["statistics"].tensors()
-      description = PythonDescription(
-        tensors: model["tensors"].tensors() + statistics, statistics: statistics.count,
-        loss: model["loss"].text() ?? "loss",
-        hasOwnOptimizer: model["optimizer"].choice(of: [("own", true)]) ?? false,
-        loop: model["loop"].choice(of: [("own", TrainingLoop.script)]) ?? .node)
-      description?.names = DataNames(columns: model["columns"], classes: model["classes"])
-      description?.frozen = FrozenSamples(model["frozen"])
-      if let problem = description?.problem { model["tensors"].report(problem) }
-    }
-    return PythonModel(
-      program: PythonProgram(source), dataPath: dataPath, description: description, partition: partition,
-      options: options, lastArguments: model["last_arguments"].programArguments())
-  }
-
-  private static func source(in model: Section<String>, directory: String) -> ProgramSource? {
-    if let app = model["flower"].path(in: directory) {
-      if app.hasSuffix(".py") {
-        return model["flower"].fail("must be the app's directory; name its scripts in model.server and model.client")
-      }
-      let isProjectFile = app.pathNames.last == ProgramSource.projectFile
-      return .flowerApp(directory: isProjectFile ? parentDirectory(of: app) : app, scripts: .read(model))
-    }
-    guard let path = model["python"].path(in: directory) else { return nil }
-    if path.hasSuffix(".py") { return .file(path) }
-    return model["python"].fail(
-      "must be a Python program, whose name ends in .py, not '\(path.shown())'; a Flower app goes into model.flower")
-  }
-
-  package func check(_ model: Section<String>, workers: Int) {}
 }

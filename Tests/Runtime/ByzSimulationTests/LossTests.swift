@@ -26,7 +26,7 @@ private struct PatchyProblem: Workload {
 
   var tensors: [ParameterShape] { problem.tensors }
   var digestInput: [String] { problem.digestInput }
-  var yaml: [String] { problem.yaml }
+  var yaml: (model: String, data: String?) { problem.yaml }
 
   /// If a server has its own data directory, the directory's name is the loss of every model.
   func evaluator(in run: WorkloadRun) -> any Evaluator {

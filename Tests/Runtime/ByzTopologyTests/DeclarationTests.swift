@@ -16,16 +16,17 @@ import Testing
 
   /// Every field that is declared, with its part of the schema.
   static let all =
-    zip(TrainingParameters.fields, TrainingParameters.fields.schema(defaultValue: TrainingParameters())).map {
-      Declared(path: "training.\($0.key)", isShared: $0.isShared, schema: $1.value)
+    declared(TrainingParameters.fields, in: "training", TrainingParameters())
+    + declared(ProtocolSettings.fields, in: "quorum", ProtocolSettings())
+    + declared(ProtocolSettings.checkpointFields, in: "checkpoint", ProtocolSettings())
+
+  private static func declared<Owner>(_ fields: [FieldDeclaration<Owner>], in section: String, _ defaults: Owner)
+    -> [Declared]
+  {
+    zip(fields, fields.schema(defaultValue: defaults)["properties"]?.members ?? []).map {
+      Declared(path: "\(section).\($0.key)", isShared: $0.isShared, schema: $1.value)
     }
-    + zip(ProtocolSettings.fields, ProtocolSettings.fields.schema(defaultValue: ProtocolSettings())).map {
-      Declared(path: "quorum.\($0.key)", isShared: $0.isShared, schema: $1.value)
-    }
-    + zip(ProtocolSettings.checkpointFields, ProtocolSettings.checkpointFields.schema(defaultValue: ProtocolSettings()))
-    .map {
-      Declared(path: "checkpoint.\($0.key)", isShared: $0.isShared, schema: $1.value)
-    }
+  }
 
   /// A value that a field can have besides its default.
   private func otherValue(_ schema: JSONValue) throws -> String {
@@ -62,14 +63,6 @@ import Testing
   @Test(arguments: [Topology.schema, Grid.schema]) func schemasAreJSON(schema: JSONValue) throws {
     let object = try JSONSerialization.jsonObject(with: Data(schema.description.utf8)) as? [String: Any]
     #expect(object?["$schema"] as? String == "https://json-schema.org/draft/2020-12/schema")
-  }
-
-  @Test func everySectionIsInTheSchema() {
-    guard case .object(let sections)? = Topology.schema["properties"] else {
-      Issue.record("no properties")
-      return
-    }
-    #expect(Set(sections.map(\.name)) == Set(TopologyKey.allCases.map(\.rawValue)))
   }
 
   @Test func textsAreEscaped() throws {

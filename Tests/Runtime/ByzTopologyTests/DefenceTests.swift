@@ -104,7 +104,7 @@ import Testing
   }
 
   @Test func fashionMNISTIsWhereDebianPutsIt() throws {
-    #expect(try read(Self.network).model.yaml.joined().contains("/usr/share/datasets/fashion-mnist"))
+    #expect(try read(Self.network).model.yaml.data?.contains("/usr/share/datasets/fashion-mnist") == true)
     let elsewhere = try read(Self.network + ["data.path=/nowhere"]).model
     let missing = elsewhere.missingFiles(trainingPaths: [nil], testPaths: []).joined()
     #expect(missing.contains("apt install dataset-fashion-mnist"))

@@ -25,7 +25,7 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(
       1, "zebra: 1",
       """
-      zebra: unknown key; known keys: format, name, run_id, protocol, seed, model, data, initial_model, training, \
+      zebra: unknown key; known keys: format, name, run_id, seed, model, data, initial_model, training, protocol, \
       security, servers, workers, quorum, checkpoint, faults, launch, simulation
       """
     ),
@@ -54,9 +54,8 @@ struct Mistake: CustomTestStringConvertible {
       3, "model: mlp",
       """
       model: must be a mapping with the keys architecture, analytic, dimension, noise, examples, python, flower, \
-      server, client, run_config, node_config, roles, metric_names, \
-      loss, optimizer, loop, tensors, statistics, processes, arguments, \
-      last_arguments, columns, classes, frozen, step_limit_ms, swift, version, not 'mlp'
+      server, client, arguments, processes, step_limit_ms, run_config, node_config, roles, metric_names, \
+      last_arguments, optimizer, loop, loss, tensors, statistics, columns, classes, frozen, swift, version, not 'mlp'
       """
     ),
     Mistake(

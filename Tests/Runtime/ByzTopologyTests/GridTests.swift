@@ -217,7 +217,7 @@ import Testing
     ("[a]", "1: a grid is a mapping with the keys topology and axes, not a list"),
     (
       "topology: T\naxes: {seed: [1]}\nplan: 3",
-      "3: plan: unknown key; known keys: name, topology, set, axes, columns, metric, worst_over, best_over"
+      "3: plan: unknown key; known keys: name, topology, set, axes, columns, worst_over, best_over, metric"
     ),
     (
       "topology: T\naxes: {seed: [1]}\nmetric: f1",

@@ -42,7 +42,7 @@ import Testing
   @Test func partialDescriptionsAreRejected() {
     let text = Self.own.replacing(", tensors: {w: [2, 3]}", with: "")
     let reason = "has no effect without tensors; leave it out, or run byzsgd describe, which writes all of them"
-    #expect(Examples.problems(text) == ["loss", "optimizer"].map { "mnist.yaml:1: model.\($0): \(reason)" })
+    #expect(Examples.problems(text) == ["optimizer", "loss"].map { "mnist.yaml:1: model.\($0): \(reason)" })
   }
 
   @Test func anAxisOfTheSimulatedNetworkIsFound() throws {

@@ -58,7 +58,7 @@ import Testing
       "{id: worker-0}", "worker-0",
       """
       mnist.yaml:10: workers.nodes.0: must be a mapping with the keys id, host, address, bind, proxy, public_key, \
-      data, bus, site, work, arguments, processes, node_config, step_limit_ms, not 'worker-0'
+      data, bus, site, work, arguments, processes, step_limit_ms, node_config, not 'worker-0'
       """
     ),
     ("byzantine: 0", "count: 2", "mnist.yaml:5: servers.nodes: give either count or nodes, not both"),

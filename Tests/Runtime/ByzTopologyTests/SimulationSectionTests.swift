@@ -122,15 +122,15 @@ import Testing
     (
       "fast",
       """
-      : must be a mapping with the keys delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, slow_links, \
-      worker_gradient_ms, cuts, restarts, outages, leaves, full_disks_ms, adversary, not 'fast'
+      : must be a mapping with the keys delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, worker_gradient_ms, \
+      slow_links, cuts, restarts, outages, leaves, full_disks_ms, adversary, not 'fast'
       """
     ),
     (
       "{zebra: 1}",
       """
-      .zebra: unknown key; known keys: delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, slow_links, \
-      worker_gradient_ms, cuts, restarts, outages, leaves, full_disks_ms, adversary
+      .zebra: unknown key; known keys: delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, worker_gradient_ms, \
+      slow_links, cuts, restarts, outages, leaves, full_disks_ms, adversary
       """
     ),
     ("{gradients_ms: 1}", ".gradients_ms: unknown key; did you mean 'gradient_ms'?"),

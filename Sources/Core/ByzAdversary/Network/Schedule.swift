@@ -38,8 +38,8 @@ package struct Schedule: Hashable, Sendable {
 
   /// A share of the messages has an additional delay, drawn uniformly up to `upTo`.
   package struct Late: Hashable, Sendable {
-    package let share: Double
-    package let upTo: Double
+    package var share: Double
+    package var upTo: Double
 
     package init(share: Double, upTo: Double) {
       self.share = share
@@ -49,8 +49,8 @@ package struct Schedule: Hashable, Sendable {
 
   /// A share of the transmissions is lost. A lost message is resent every `again` milliseconds until it arrives.
   package struct Loss: Hashable, Sendable {
-    package let share: Double
-    package let again: Double
+    package var share: Double
+    package var again: Double
 
     package init(share: Double, again: Double) {
       self.share = share
@@ -60,9 +60,9 @@ package struct Schedule: Hashable, Sendable {
 
   /// Every message from one of `senders` to one of `receivers` takes `delay` longer. Replies are not delayed.
   package struct SlowLinks: Hashable, Sendable {
-    package let senders: Set<NodeID>
-    package let receivers: Set<NodeID>
-    package let delay: Double
+    package var senders: Set<NodeID>
+    package var receivers: Set<NodeID>
+    package var delay: Double
 
     package init(from senders: some Sequence<NodeID>, to receivers: some Sequence<NodeID>, delay: Double) {
       self.senders = Set(senders)
@@ -81,11 +81,11 @@ package struct Schedule: Hashable, Sendable {
   /// Separates `nodes` from all others for a while.
   package struct Cut: Hashable, Sendable {
     package var nodes: Set<NodeID>
-    package let from: Double
-    package let to: Double
-    package let direction: Direction
+    package var from: Double
+    package var to: Double
+    package var direction: Direction
     /// Whether messages are lost and both sides see the link reconnect. Otherwise messages arrive after the cut.
-    package let isLossy: Bool
+    package var isLossy: Bool
     /// Other nodes that `nodes` still reach.
     package var spared: Set<NodeID> = []
 
@@ -113,11 +113,11 @@ package struct Schedule: Hashable, Sendable {
   /// node that keeps its disk. Its crash is postponed while there would be more faulty nodes than declared, and does
   /// not happen after its last step.
   package struct Restart: Hashable, Sendable {
-    package let node: NodeID
-    package let at: Double
-    package let after: Double
+    package var node: NodeID
+    package var at: Double
+    package var after: Double
     /// Whether the node still has its checkpoints.
-    package let hasDisk: Bool
+    package var hasDisk: Bool
 
     package init(_ node: NodeID, at: Double, after: Double, hasDisk: Bool = false) {
       self.node = node
@@ -130,9 +130,9 @@ package struct Schedule: Hashable, Sendable {
   /// All nodes stop, and restart from their checkpoints between `after` and `2 * after` milliseconds later. If the stop
   /// is not orderly, some cannot save their latest state, and some lose their newest checkpoint.
   package struct Outage: Hashable, Sendable {
-    package let at: Double
-    package let after: Double
-    package let isOrderly: Bool
+    package var at: Double
+    package var after: Double
+    package var isOrderly: Bool
     /// The nodes that restart as new members, without checkpoints.
     package var joining: Set<NodeID>
 
@@ -147,9 +147,9 @@ package struct Schedule: Hashable, Sendable {
   /// An adversary that knows the state of every node.
   package struct NetworkAdversary: Hashable, Sendable {
     /// The nodes whose incoming and outgoing messages it delays.
-    package let delays: DelayedNodes
+    package var delays: DelayedNodes
     /// The longest delay of a message.
-    package let hold: Double
+    package var hold: Double
     /// When all faulty nodes stop sending for good; nil for never.
     package var silence: Silence?
 

@@ -109,21 +109,21 @@ extension Momentum {
     if let value = field.value, value.entries == nil {
       let bounds = NumberBounds(
         0...1, isOpenAbove: true, description: "a number from 0 to below 1, or a mapping such as {at: none}")
-      return Momentum(coefficient: field.number(in: bounds, defaultValue: usual.coefficient), form: usual.form)
+      return Momentum(coefficient: field.number(in: bounds) ?? usual.coefficient, form: usual.form)
     }
-    let section = Section<String>(field, known: ["coefficient", "form", "at", "beta_2", "tau"])
-    let coefficient = section["coefficient"].number(in: .belowOne, defaultValue: usual.coefficient)
+    let section = field.expect(keys: ["coefficient", "form", "at", "beta_2", "tau"])
+    let coefficient = section["coefficient"].number(in: .belowOne) ?? usual.coefficient
     let form = section["form"].choice(of: Form.self) ?? usual.form
     let locations: [(name: String, choice: Location?)] = Location.allCases.map { ($0.rawValue, $0) } + [("none", nil)]
     let location: Location? = section["at"].choice(of: locations) ?? .some(form.isAdaptive ? .server : .worker)
     var momentum = Momentum(coefficient: coefficient, form: form, at: location ?? .server)
-    momentum.beta2 = section["beta_2"].number(in: .belowOne, defaultValue: momentum.beta2)
-    momentum.tau = section["tau"].number(in: taus, defaultValue: momentum.tau)
+    momentum.beta2 = section["beta_2"].number(in: .belowOne) ?? momentum.beta2
+    momentum.tau = section["tau"].number(in: taus) ?? momentum.tau
     momentum.check(section)
     return location == nil ? nil : momentum
   }
 
-  private func check(_ section: Section<String>) {
+  private func check(_ section: Field) {
     guard form.isAdaptive else {
       for field in [section["beta_2"], section["tau"]] where field.value != nil {
         field.report("applies only to the forms adam and yogi")
@@ -132,7 +132,7 @@ extension Momentum {
     }
     if location == .worker { section["at"].report("only servers can use the form \(form.rawValue); leave this out") }
     if beta2 <= coefficient * coefficient {
-      section.field.report(
+      section.report(
         "beta_2, which is \(beta2), must exceed the square of the coefficient \(coefficient); otherwise a step can "
           + "be arbitrarily long")
     }

@@ -93,11 +93,10 @@ extension ProtocolConfiguration {
 
 extension FieldDeclaration<TrainingParameters> {
   static var precision: Self {
-    choice(
-      "precision", of: Precision.allCases.map(\.rawValue), scope: .shared,
+    Self(
+      "precision", \.precision, .choice(), scope: .shared,
       "The number format of momentums, and of the changes by which servers update their models. `int8` sends about a "
         + "quarter of the bytes, and `int4` an eighth. Tensors with fewer than \(Precision.minRoundedElements) numbers "
-        + "are not rounded. Both need the protocol `agreed`.",
-      name: { $0.precision.rawValue }, take: { $1.precision = Precision(rawValue: $0) ?? .float32 })
+        + "are not rounded. Both need the protocol `agreed`.")
   }
 }

@@ -30,44 +30,29 @@ package struct Privacy: Hashable, Sendable, Encodable {
 
 extension FieldDeclaration<TrainingParameters> {
   static var privacy: Self {
-    FieldDeclaration(
-      "privacy", scope: .shared,
+    let form = Form.mapping(
+      from: Privacy(),
+      [
+        .init(
+          "clip", \.clip, .number(in: Privacy.clips), required: "the largest norm of an example's gradient, such as 1"),
+        .init("epsilon", optional: \.epsilon, .number(in: Privacy.epsilons)),
+        .init("noise", optional: \.noise, .number(in: Privacy.noises)),
+        .init("delta", \.delta, .number(in: Privacy.deltas)),
+        .init("reserve", \.reserve, .number(in: Privacy.reserves)),
+      ]
+    ).checked { _, field in
+      if field["noise"].value == nil {
+        _ = field["epsilon"].required("what a site may spend on this run, such as 3, or noise in its place")
+      } else if field["epsilon"].value != nil {
+        field["noise"].report("follows from epsilon; give only one of them")
+      }
+    }
+    return FieldDeclaration(
+      "privacy", optional: \.privacy, form, scope: .shared,
       "Turns on [differential privacy](../guides/privacy.md) (DP-SGD) for a program that calls `byzsgd.train`. "
         + "Workers clip each example's gradient to the norm `clip`, and add noise. Set either `epsilon`, the budget "
         + "of the whole run, or `noise`, the noise multiplier. `delta` (default 1e-5) is the probability that the "
         + "bound fails. `reserve` (default 0.35) is the share of the steps that can be repeated after restarts "
-        + "within the budget.",
-      schema: .mapping(
-        [
-          "clip": .number(in: Privacy.clips), "epsilon": .number(in: Privacy.epsilons),
-          "noise": .number(in: Privacy.noises), "delta": .number(in: Privacy.deltas),
-          "reserve": .number(in: Privacy.reserves),
-        ], required: ["clip"]),
-      yaml: { training in
-        training.privacy.map { privacy in
-          let amount = privacy.epsilon.map { "epsilon: \($0)" } ?? "noise: \(privacy.noise ?? 0)"
-          return "{clip: \(privacy.clip), \(amount), delta: \(privacy.delta), reserve: \(privacy.reserve)}"
-        }
-      },
-      read: { field, training in
-        guard field.value != nil else { return }
-        let section = Section<String>(field, known: ["clip", "epsilon", "noise", "delta", "reserve"])
-        func number(_ key: String, in bounds: NumberBounds) -> Double? {
-          section[key].value.map { _ in section[key].number(in: bounds, defaultValue: 0.1) }
-        }
-        var privacy = Privacy()
-        privacy.clip = section["clip"].required("the largest norm of an example's gradient, such as 1")
-          .number(in: Privacy.clips, defaultValue: 1)
-        privacy.epsilon = number("epsilon", in: Privacy.epsilons)
-        privacy.noise = number("noise", in: Privacy.noises)
-        privacy.delta = number("delta", in: Privacy.deltas) ?? privacy.delta
-        privacy.reserve = number("reserve", in: Privacy.reserves) ?? privacy.reserve
-        if privacy.noise == nil {
-          _ = section["epsilon"].required("what a site may spend on this run, such as 3, or noise in its place")
-        } else if privacy.epsilon != nil {
-          section["noise"].report("follows from epsilon; give only one of them")
-        }
-        training.privacy = privacy
-      })
+        + "within the budget.")
   }
 }

@@ -33,7 +33,7 @@ extension PublicExamples {
 
   fileprivate static func read(_ field: Field) -> PublicExamples? {
     guard let text = field.text() else { return nil }
-    if Field.decimal(text) != nil { return .drawn(count: field.integer(in: counts, defaultValue: 1)) }
+    if Field.decimal(text) != nil { return .drawn(count: field.integer(in: counts) ?? 1) }
     if !text.isEmpty, !text.isAbsolutePath, !text.pathNames.contains("..") {
       return .file(text)
     }

@@ -138,24 +138,18 @@ extension TrainingParameters {
       "The batch size: how many examples a worker draws, with replacement, for one gradient. With `privacy`, it "
         + "is the average size. A script with its own loop makes its own batches."),
     .publicExamples,
-    .choice(
-      "balance", of: Balance.allCases.map(\.rawValue), scope: .shared, hasFixedDefault: false,
+    .init(
+      "balance", \.balance, .choice(), scope: .shared, hasFixedDefault: false,
       "How workers protect sites with label skew. With `adjusted`, each [trains as if its classes had the sites' mean "
         + "frequencies](../guides/non-iid-data.md#label-skew), if its loss is a cross-entropy. With `classes`, each "
         + "draws its own classes equally often, and the model predicts as if all were equally frequent. Default: "
         + "`adjusted`, if a worker may be Byzantine or there are public examples. It is `none` with `privacy` or "
-        + "`fedavg`.",
-      name: { $0.balance.rawValue }, take: { name, training in training.balance = Balance(rawValue: name) ?? .none }),
-    FieldDeclaration(
-      "examples_per_round", scope: .shared,
+        + "`fedavg`."),
+    .init(
+      "examples_per_round", optional: \.examplesPerRound, .integer(in: 1...NumberBounds.maxValue), scope: .shared,
       "For a Flower app whose sites differ in size: usually the largest site's `num-examples`. Smaller sites then "
         + "[repeat their training](../guides/non-iid-data.md#sites-of-different-sizes) up to \(maxTrainCalls) times "
-        + "in a round, so that all do about equal work. By default, each site trains once.",
-      schema: .integer(in: 1...NumberBounds.maxValue), yaml: { $0.examplesPerRound?.description },
-      read: { field, training in
-        guard field.value != nil else { return }
-        training.examplesPerRound = field.integer(in: 1...NumberBounds.maxValue, defaultValue: 1)
-      }),
+        + "in a round, so that all do about equal work. By default, each site trains once."),
     .integer(
       "local_steps", \.localSteps, in: 1...maxLocalSteps, scope: .shared,
       "How many batches a worker trains on, with its own copy of the model, before it sends the result. With 10 "
@@ -218,16 +212,16 @@ extension FieldDeclaration<TrainingParameters> {
       read: { field, training in
         guard let value = field.value else { return }
         guard case .mapping = value.content else {
-          training.learningRate = LearningRate(initial: field.number(in: .positive, defaultValue: 1))
+          training.learningRate = LearningRate(initial: field.number(in: .positive) ?? 1)
           return
         }
-        let section = Section<String>(field, known: ["initial", "decay_steps"])
+        let section = field.expect(keys: ["initial", "decay_steps"])
         let initial = section["initial"]
         let decay = section["decay_steps"]
         if initial.value == nil { initial.reportMissing("the learning rate of step 0") }
         training.learningRate = LearningRate(
-          initial: initial.number(in: .positive, defaultValue: 1),
-          decaySteps: decay.value.map { _ in decay.number(in: .positive, defaultValue: 1) })
+          initial: initial.number(in: .positive) ?? 1,
+          decaySteps: decay.number(in: .positive))
       })
   }
 }

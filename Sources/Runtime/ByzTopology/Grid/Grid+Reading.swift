@@ -27,11 +27,10 @@ extension Grid {
       throw tree.origin.error("a grid is a mapping with the keys topology and axes, not \(tree.shown)")
     }
     let problems = Problems()
-    let root = Section<String>(
-      Field(path: "", origin: start, value: tree, problems: problems),
-      known: ["name", "topology", "set", "axes", "columns", "metric", "worst_over", "best_over"])
-    let name = root["name"].runName(defaultValue: file.defaultName)
-    let topology = root["topology"].topologyTree(in: file.directory, given: varied)
+    let root = Field(origin: start, value: tree, problems: problems, directory: file.directory)
+    root.expect(keys: Self.schema["properties"]?.members.map(\.name) ?? [])
+    let name = Form.runName.read(root["name"]) ?? file.defaultName
+    let topology = root["topology"].topologyTree(given: varied)
     let settings = root["set"].assignments()
     var options: [Assignment] = []
     for assignment in assignments {
@@ -65,8 +64,8 @@ extension Grid {
 // MARK: - Fields of a grid
 
 extension Field {
-  fileprivate func topologyTree(in directory: String, given text: String?) -> (tree: Tree, path: String)? {
-    guard let path = required("the file of the topology that varies").path(in: directory) else { return nil }
+  fileprivate func topologyTree(given text: String?) -> (tree: Tree, path: String)? {
+    guard let path = required("the file of the topology that varies").filePath() else { return nil }
     let yaml: String
     do { yaml = try TopologyFile(path: path).text(given: text, isNamedInFile: true) } catch {
       return fail("\(error)")

@@ -75,7 +75,7 @@ package struct Grid: Sendable {
   package var axisOfSimulation: Axis? {
     axes.first { axis in
       let fields = axis.assignments.map { $0.path.first }
-      return !fields.isEmpty && fields.allSatisfy { $0 == TopologyKey.simulation.rawValue }
+      return !fields.isEmpty && fields.allSatisfy { $0 == "simulation" }
     }
   }
 

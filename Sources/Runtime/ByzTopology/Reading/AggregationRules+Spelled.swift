@@ -11,8 +11,9 @@ extension AggregationRules {
     let origin = Origin.option(option, text)
     let problems = Problems()
     let field = Field(
-      path: "", origin: origin, value: try Tree.parse(text, origin: { _ in origin }), problems: problems)
-    let rule = field.required("a rule, such as mda").aggregationRule(in: FileManager.default.currentDirectoryPath)
+      origin: origin, value: try Tree.parse(text, origin: { _ in origin }), problems: problems,
+      directory: FileManager.default.currentDirectoryPath)
+    let rule = field.required("a rule, such as mda").aggregationRule()
     try problems.throwIfAny()
     guard let rule else { throw origin.error("no rule") }
     return rule

@@ -39,7 +39,7 @@ extension Assignment {
   }
 
   private var faultyNodes: Set<NodeID>? {
-    guard path.count == 2, path[0] == TopologyKey.faults.rawValue else { return nil }
+    guard path.count == 2, path[0] == "faults" else { return nil }
     return NodeID.all(called: path[1]).map(Set.init)
   }
 }

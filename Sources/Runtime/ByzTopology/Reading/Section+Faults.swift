@@ -28,13 +28,11 @@ struct FaultValues {
   /// For each node, the entries that count. `resolve` finds them.
   private var entriesOfNodes: [NodeID: [Entry]] = [:]
 
-  /// - Parameters:
-  ///   - options: those of `--fault`.
-  ///   - directory: the directory to which paths are relative.
-  init(_ field: Field, options: [Tree.Entry], directory: String) {
+  /// - Parameter options: those of `--fault`.
+  init(_ field: Field, options: [Tree.Entry]) {
     func read(_ entry: Tree.Entry, from source: Entry.Source) -> Entry {
       let member = field.member(entry)
-      let fault = member.fault(in: directory)
+      let fault = member.fault()
       // The faults of a site are checked once its nodes are known.
       if let fault, let node = NodeID.all(called: entry.key)?.first,
         let violation = FaultCatalogue.violation(of: fault, on: node)
@@ -136,7 +134,7 @@ extension NodeID {
     if let node = NodeID(name) { return [node] }
     let parts = name.split(separator: "-", omittingEmptySubsequences: false)
     guard parts.count == 3, let first = NodeID("\(parts[0])-\(parts[1])"), let last = NodeID("\(parts[0])-\(parts[2])"),
-      first.index < last.index, last.index < PopulationValues.counts.upperBound
+      first.index < last.index, last.index < Population.counts.upperBound
     else { return nil }
     return (first.index...last.index).map { NodeID(first.role, $0) }
   }
@@ -148,7 +146,7 @@ extension InjectedFailure {
     let origin = Origin.option("inject", text)
     let problems = Problems()
     let value = Tree(content: .scalar(text, isPlain: false), origin: origin)
-    let fault = Field(path: "", origin: origin, value: value, problems: problems).fault(in: "/")
+    let fault = Field(origin: origin, value: value, problems: problems).fault()
     try problems.throwIfAny()
     guard let fault, fault.parts.count == 1 else { throw origin.error("give one failure, such as pause:ms=3000") }
     if fault.failures.isEmpty, FaultCatalogue.named(fault.parts[0].name) != nil {
@@ -161,7 +159,7 @@ extension InjectedFailure {
 
 extension Field {
   /// Reads one fault, or several as a list or joined by ` + `; nil for an honest node, and after an error.
-  fileprivate func fault(in directory: String) -> FaultSpecification? {
+  fileprivate func fault() -> FaultSpecification? {
     guard let value else { return nil }
     let fields: [Field]
     switch value.content {
@@ -173,7 +171,7 @@ extension Field {
     case .scalar(let text, let isPlain):
       fields = text.split(separator: " + ", omittingEmptySubsequences: false).map { part in
         let tree = Tree(content: .scalar(String(part), isPlain: isPlain), origin: origin)
-        return Field(path: path, origin: origin, value: tree, problems: problems)
+        return Field(path: path, origin: origin, value: tree, problems: problems, directory: directory)
       }
     case .mapping:
       fields = [self]

@@ -3,7 +3,7 @@ import Foundation
 
 extension Tree {
   /// The format of a stored topology; nil for a user's own.
-  var storedFormat: Int? { entries?.first { $0.key == TopologyKey.format.rawValue }?.value.text.flatMap { Int($0) } }
+  var storedFormat: Int? { entries?.first { $0.key == "format" }?.value.text.flatMap { Int($0) } }
 
   /// Spells the faults of a stored topology as this release does. Those from the command line are new input, and stay.
   ///
@@ -11,7 +11,7 @@ extension Tree {
   mutating func upgradeStoredFaults() throws(TopologyError) {
     guard let format = storedFormat, var sections = entries else { return }
     guard format <= Topology.formatVersion else { throw origin.error(EarlierReleases.problem(withLater: "\(format)")) }
-    guard let index = sections.firstIndex(where: { $0.key == TopologyKey.faults.rawValue && !$0.isOverride }),
+    guard let index = sections.firstIndex(where: { $0.key == "faults" && !$0.isOverride }),
       var faults = sections[index].value.entries
     else { return }
     for node in faults.indices where !faults[node].isOverride { faults[node].value = faults[node].value.respelled }

@@ -9,34 +9,36 @@ enum Workloads {
     NeuralNetwork.self, AnalyticProblem.self, PythonModel.self, SwiftModel.self,
   ]
 
-  /// Reads the sections `model` and `data` of a topology. Returns nil after it has reported an error.
-  static func read(
-    _ model: Field, data: Field, directory: String
-  ) -> (workload: any WorkloadKind, model: Section<String>)? {
+  static let needsNoData = "this model needs no data; leave it out"
+
+  /// Of a key that several kinds have, the first declaration.
+  private static let schemas: [JSONValue.Member] = {
     var seen: Set<String> = []
-    let section = Section<String>(model, known: kinds.flatMap { $0.keys }.filter { seen.insert($0).inserted })
+    return kinds.flatMap { $0.schemas }.filter { seen.insert($0.name).inserted }
+  }()
+
+  static let schema = JSONValue.mapping(schemas)
+
+  /// Reads the sections `model` and `data` of a topology. Returns nil after it has reported an error.
+  static func read(_ model: Field, data: Field) -> (any Workload)? {
+    model.expect(keys: schemas.map(\.name))
     let named = kinds.flatMap { kind in kind.identifyingKeys.map { (key: $0, kind: kind) } }
-      .filter { section[$0.key].value != nil }
+      .filter { model[$0.key].value != nil }
     if named.count > 1 {
-      let fields = named.map { section[$0.key] }
+      let fields = named.map { model[$0.key] }
       // The later field is more likely the wrong one, and an option comes last.
       let culprit = fields.first { $0.origin.isOption } ?? fields[fields.count - 1]
-      culprit.report("give either \(named.map { $0.key }.listed(or: "or")), not both")
-      return nil
+      return culprit.fail("give either \(named.map { $0.key }.listed(or: "or")), not both")
     }
     let kind = named.first?.kind ?? kinds[0]
     var checked = Set(kind.keys)
     for other in kinds {
-      for key in other.keys where checked.insert(key).inserted && section[key].value != nil {
-        let owner = PythonModel.flowerKeys.contains(key) ? "flower" : other.keys[0]
-        section[key].report("applies only to a model with '\(owner)'")
+      for key in other.keys where checked.insert(key).inserted {
+        model.refuse(
+          [key], "applies only to a model with '\(PythonModel.flowerKeys.contains(key) ? "flower" : other.keys[0])'")
       }
     }
-    if !kind.hasData && data.value != nil { reportUnusedData(data) }
-    return kind.read(section, data: data, directory: directory).map { ($0, section) }
+    if !kind.hasData && data.value != nil { data.report(needsNoData) }
+    return kind.read(model, data: data)
   }
-
-  static func reportUnusedData(_ field: Field) { field.report("this model needs no data; leave it out") }
-
-  static let schema: JSONValue = .mapping(kinds.flatMap { $0.schema.members })
 }

@@ -65,7 +65,7 @@ extension TopologyDraft {
   package func inserting(_ keys: [NodeID: PublicKey]) throws(TopologyError) -> String {
     let entries = try nodeEntries()
     let lines = ScalarLines(text)
-    let field = NodeKey.publicKey.rawValue
+    let field = "public_key"
     var insertions: [Insertion] = []
     for (id, key) in keys {
       guard let entry = entries[id] else {

@@ -49,10 +49,10 @@ package struct TopologyTemplate: Sendable {
   package init(
     hosts: [String], servers: Int? = nil, workers: Int, byzantineServers: Int? = nil, byzantineWorkers: Int? = nil
   ) {
-    let declared = byzantineServers.map { min(max($0, 0), PopulationValues.counts.upperBound) }
+    let declared = byzantineServers.map { min(max($0, 0), Population.counts.upperBound) }
     let minServers = declared.map { Self.kind(tolerating: $0).minServers(tolerating: $0) } ?? 0
     let servers = servers ?? max(minServers, Self.serverCount(forHosts: hosts.count))
-    let maxCount = PopulationValues.counts.upperBound
+    let maxCount = Population.counts.upperBound
     let rule = GuardedMinimumDiameterAveraging()
     self.hosts = hosts
     self.servers = servers
@@ -105,8 +105,8 @@ extension TopologyTemplate {
     if hosts.isEmpty && !usesServices {
       return "--host: name at least one host, as in --host alpha --host ada@beta.example"
     }
-    let counts = PopulationValues.counts
-    let bounds = 0...PopulationValues.counts.upperBound
+    let counts = Population.counts
+    let bounds = 0...Population.counts.upperBound
     for (option, number, range) in [
       ("--servers", servers, counts), ("--workers", workers, counts), ("--byzantine-servers", byzantineServers, bounds),
       ("--byzantine-workers", byzantineWorkers, bounds),

@@ -50,19 +50,4 @@ package enum AnalyticProblem: Workload {
         examples: LogisticExamples(.test, at: 0..<Self.testExamples, dimension: dimension, seed: run.seed))
     }
   }
-
-  private var parts: (name: String, key: String, value: String) {
-    switch self {
-    case .quadratic(_, let noise): ("quadratic", "noise", "\(noise)")
-    case .logistic(_, let examples): ("logistic", "examples", "\(examples)")
-    }
-  }
-
-  /// All settings of the problem.
-  package var digestInput: [String] { ["model analytic \(parts.name) \(dimension) \(parts.key) \(parts.value)"] }
-
-  /// For example `model: {analytic: quadratic, dimension: 10, noise: 1.0}`.
-  package var yaml: [String] {
-    ["model: {analytic: \(parts.name), dimension: \(dimension), \(parts.key): \(parts.value)}"]
-  }
 }

@@ -8,15 +8,15 @@ import Foundation
 /// A predefined network with its data set.
 package struct NeuralNetwork: Hashable, Sendable {
   /// The layers.
-  package let architecture: Architecture
+  package var architecture: Architecture
   /// The data set.
-  package let dataset: NamedDataset
+  package var dataset: NamedDataset
   /// The absolute path of the data directory. Nodes can have their own.
   package var dataPath: String
   /// How the training examples are divided among workers.
-  package let partition: DataPartition
+  package var partition: DataPartition
   /// The part of each share that its worker validates on and does not train on, from 0 to below 1.
-  package let validation: Double
+  package var validation: Double
 
   /// A network with the files of `dataset` in the directory `dataPath`.
   package init(
@@ -162,51 +162,44 @@ extension NeuralNetwork: Workload {
       return "data.path: \(path) lacks \(names.listed(or: "and")), with or without .gz\(dataset.installationHint)"
     }
   }
-
-  /// The architecture with its length, the name of the data set, and the partition. Nodes do not compare data files.
-  package var digestInput: [String] {
-    ["model \(architecture.rawValue) \(dimension)", "dataset \(dataset.rawValue)"] + partition.digestInput
-      + (validation > 0 ? ["validation \(validation)"] : [])
-  }
-
-  /// For example `model: {architecture: mlp}`.
-  package var yaml: [String] {
-    [
-      "model: {architecture: \(architecture.rawValue)}",
-      "data: {dataset: \(dataset.rawValue), path: \(dataPath.yamlScalar), partition: \("\(partition)".yamlScalar)"
-        + (validation > 0 ? ", validation: \(validation)}" : "}"),
-    ]
-  }
 }
 
-extension NeuralNetwork: WorkloadKind {
-  package static let keys = ["architecture"]
-  package static let hasData = true
-
-  package static let schema: JSONValue = [
-    "architecture": .choice(of: Architecture.allCases.map(\.rawValue)).described(
+extension NeuralNetwork: WorkloadKind, DataWorkload {
+  package static let fields: [FieldDeclaration<Self>] = [
+    FieldDeclaration<Self>(
+      "architecture", \.architecture, .choice(), scope: .shared,
       "A built-in network for MNIST or Fashion-MNIST: `logistic` is a linear classifier, and `mlp` has a hidden "
-        + "layer of 100 units." + DigestScope.sentence)
+        + "layer of 100 units."
+    ).inDigest { network, _ in ["model \(network.architecture.rawValue) \(network.dimension)"] }
   ]
 
-  package static func read(_ model: Section<String>, data: Field, directory: String) -> NeuralNetwork? {
+  package static let dataFields: [FieldDeclaration<Self>] = [
+    .init(
+      "dataset", \.dataset, Form(Form<NamedDataset>.choice().schema, yaml: { $0.rawValue }, read: NamedDataset.read),
+      scope: .shared,
+      "The data set of a built-in network. `fashion-mnist` needs no `path` if Debian's package "
+        + "`dataset-fashion-mnist` is installed. Other data need [a program](../guides/own-models.md)."),
+    .dataPath, .partition(\.partition),
+    .init(
+      "validation", \.validation, .number(in: .belowOne).withDefault(0).omitting(0), scope: .shared,
+      "The part of its share of a built-in data set that each worker holds out for its "
+        + "[validation](../guides/evaluation.md), such as 0.1. It follows from the seed, which all nodes know, so it "
+        + "serves experiments only."),
+  ]
+
+  package init(namedIn model: Field) {
     let names = Architecture.allCases.map(\.rawValue).listed(or: "or")
-    let architecture = model["architecture"].required("\(names), or a problem without data as model.analytic")
-      .choice(of: Architecture.self)
-    let section = Section<String>(data, known: ["dataset", "path", "partition", "validation"])
-    let dataset = NamedDataset.read(section["dataset"])
-    let isUnknown = dataset == nil && section["dataset"].value != nil
-    if section["path"].value == nil, dataset?.defaultPath == nil, !isUnknown {
-      section["path"].reportMissing("the directory of the data set")
-    }
-    let partition = DataPartition.read(section["partition"])
-    let validation = section["validation"].number(in: .belowOne, defaultValue: 0)
-    let path = section["path"].path(in: directory) ?? dataset?.defaultPath
-    guard let path, let dataset, let architecture else { return nil }
-    return NeuralNetwork(architecture, on: dataset, in: path, sharing: partition, holdingOut: validation)
+    _ = model["architecture"].required("\(names), or a problem without data as model.analytic")
+    // This data set has a default path, so an unknown one causes no further error.
+    self.init(.mlp, on: .fashionMNIST, in: "")
   }
 
-  package func check(_ model: Section<String>, workers: Int) {}
+  package mutating func complete(model: Field, data: Field) {
+    let isNamed = data["dataset"].required(NamedDataset.names).value != nil
+    guard data["path"].value == nil else { return }
+    if isNamed, let path = dataset.defaultPath { return dataPath = path }
+    data["path"].reportMissing("the directory of the data set")
+  }
 }
 
 /// A data set that a topology can name. All have the files of MNIST, and are normalized as that is.
@@ -216,23 +209,7 @@ package enum NamedDataset: String, CaseIterable, Sendable {
   /// Articles of clothing, of the same size and in ten classes. Source: Xiao, Rasul and Vollgraf, arXiv 1708.07747.
   case fashionMNIST = "fashion-mnist"
 
-  package static var schema: JSONValue {
-    .mapping([
-      "dataset": .choice(of: allCases.map(\.rawValue)).described(
-        "The data set of a built-in network. `fashion-mnist` needs no `path` if Debian's package "
-          + "`dataset-fashion-mnist` is installed. Other data need [a program](../guides/own-models.md)."
-          + DigestScope.sentence),
-      "path": .anyText.described(
-        "The directory of the data. A Python program gets it as `worker.path`, and by default gets the topology's "
-          + "directory. Nodes do not compare these files."
-      ),
-      "partition": DataPartition.schema,
-      "validation": .number(in: .belowOne).described(
-        "The part of its share of a built-in data set that each worker holds out for its "
-          + "[validation](../guides/evaluation.md), such as 0.1. It follows from the seed, which all nodes know, so it "
-          + "serves experiments only. All nodes must agree on it.", defaultValue: .number(0)),
-    ])
-  }
+  fileprivate static let names = allCases.map(\.rawValue).listed(or: "or")
 
   /// Where Debian's package puts the files; nil if there is none.
   fileprivate var defaultPath: String? { self == .fashionMNIST ? "/usr/share/datasets/fashion-mnist" : nil }
@@ -242,8 +219,7 @@ package enum NamedDataset: String, CaseIterable, Sendable {
   }
 
   fileprivate static func read(_ field: Field) -> NamedDataset? {
-    let names = allCases.map(\.rawValue).listed(or: "or")
-    guard let name = field.required(names).text() else { return nil }
+    guard let name = field.text() else { return nil }
     return NamedDataset(rawValue: name.lowercased())
       ?? field.fail(
         "must be \(names), not '\(name.shown())'; for other data, name a program that loads them in model.python, as "

@@ -12,10 +12,19 @@ import Synchronization
 package struct SwiftModel: Sendable {
   /// What all nodes must agree on, beside the name.
   private struct Description: Hashable {
-    let version: Int
-    let tensors: [ParameterShape]
+    var version = 1
+    var tensors: [ParameterShape] = []
 
-    var fields: [String] { ["version: \(version)", "tensors: \(tensors.yaml)"] }
+    /// The schema of Python models describes `tensors`.
+    static let fields = [
+      FieldDeclaration<Self>.integer(
+        "version", \.version, in: versions, scope: .shared,
+        "The version of a Swift model, together with its `tensors`. A run records both in its directory. Default: "
+          + "those of the executable."),
+      FieldDeclaration<Self>("tensors", \.tensors, .tensors, scope: .shared),
+    ].map(\.inDigestAsYAML)
+
+    var fields: [String] { Self.fields.yaml(of: self) }
   }
 
   /// The model of this executable. A `FederatedApp` sets it before any topology is read.
@@ -92,7 +101,7 @@ package struct SwiftModel: Sendable {
 extension SwiftModel: Hashable {
   package static func == (left: SwiftModel, right: SwiftModel) -> Bool { left.yaml == right.yaml }
 
-  package func hash(into hasher: inout Hasher) { hasher.combine(yaml) }
+  package func hash(into hasher: inout Hasher) { hasher.combine(yaml.model) }
 }
 
 extension SwiftModel: Workload {
@@ -123,44 +132,40 @@ extension SwiftModel: Workload {
   package func violation(of poison: Poison) -> String? {
     "changes the examples, which only the code of a Swift model can read; choose an attack on the updates"
   }
-
-  package var digestInput: [String] { ["model swift \(name.yamlScalar)"] + (description?.fields ?? []) }
-
-  package var yaml: [String] {
-    let fields = ["swift: \(name.yamlScalar)"] + (description?.fields ?? [])
-    return ["model: {\(fields.joined(separator: ", "))}", "data: {path: \(dataPath.yamlScalar)}"]
-  }
 }
 
-extension SwiftModel: WorkloadKind {
-  package static let keys = ["swift", "version", "tensors"]
-  package static let hasData = true
+extension SwiftModel: WorkloadKind, DataWorkload {
+  private var stated: Description {
+    get { description ?? Description() }
+    set { description = newValue }
+  }
 
-  /// The schema of Python models has `tensors`.
-  package static var schema: JSONValue {
+  package static let fields: [FieldDeclaration<Self>] =
     [
-      "swift": .anyText.described(
+      FieldDeclaration<Self>(
+        "swift", scope: .shared,
         "The name of [your own model in Swift](../guides/swift.md), which is compiled into the executable that you "
-          + "run.\(DigestScope.sentence)"),
-      "version": .integer(in: versions).described(
-        "The version of a Swift model, together with its `tensors`. A run records both in its directory. Default: "
-          + "those of the executable.\(DigestScope.sentence)"),
-    ]
-  }
+          + "run.",
+        schema: .anyText, yaml: { $0.name.yamlScalar }
+      ).inDigest { ["model \($1[0])"] }
+    ] + Description.fields.within(\.stated, unless: { !$0.isDescribed })
 
-  package static func read(_ model: Section<String>, data: Field, directory: String) -> SwiftModel? {
-    let dataPath = Section<String>(data, known: ["path"])["path"].path(in: directory) ?? directory
+  package static let dataFields: [FieldDeclaration<Self>] = [.dataPath]
+
+  package init?(namedIn model: Field) {
     guard let name = model["swift"].text() else { return nil }
-    var result = SwiftModel(name: name, dataPath: dataPath)
-    if model["version"].value != nil || model["tensors"].value != nil {
-      let version = model["version"].required("the version that has these tensors").integer(
-        in: versions, defaultValue: 1)
-      let tensors = model["tensors"].required("the shapes of this version's tensors, by name").tensors()
-      if model["tensors"].value != nil, let problem = tensors.problem() { model["tensors"].report(problem) }
-      result.description = Description(version: version, tensors: tensors)
-    }
-    return compiled.map(result.computed) ?? result
+    self.name = name
+    dataPath = model.directory
   }
 
-  package func check(_ model: Section<String>, workers: Int) {}
+  package mutating func complete(model: Field, data: Field) {
+    if model["version"].value == nil, model["tensors"].value == nil {
+      description = nil
+    } else {
+      _ = model["version"].required("the version that has these tensors")
+      let tensors = model["tensors"].required("the shapes of this version's tensors, by name")
+      if tensors.value != nil, let problem = stated.tensors.problem() { tensors.report(problem) }
+    }
+    self = Self.compiled.map(computed) ?? self
+  }
 }
