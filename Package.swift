@@ -98,7 +98,7 @@ let modules: [Target] = [
     "Sources/Training/ByzPythonBridge", .cold,
     uses: machines + ["ByzModels", "ByzSystem", "ByzVectorStore", "CProcess"], resources: [.copy("../../Python")]),
 
-  module("Sources/Runtime/ByzCrypto", .hot, uses: machines + ["ByzSystem", "CSodium"]),
+  module("Sources/Runtime/ByzCrypto", .hot, uses: machines + ["ByzSystem", "CSodium", "CZeroMQ"]),
   module(
     "Sources/Runtime/ByzTransport", .hot,
     uses: machines + ["ByzCrypto", "ByzSystem", "ByzVectorStore", "CProcess", "CZeroMQ"]),

@@ -3,32 +3,6 @@ package enum Vocabulary: String {
   case command, field, rule, fault, attack, partition
   case preAggregation = "pre-aggregation"
 
-  /// Advice for each name that only earlier versions had. The key of a field is its full path.
-  private var retired: [String: String] {
-    switch self {
-    case .command:
-      [
-        "verdict":
-          "save the model with '\(executableName) export', and judge it with '\(executableName) evaluate --require'",
-        "pack": "use '\(executableName) collect RUN --pack FILE'",
-        "schema": "use '\(executableName) check --schema topology'",
-      ]
-    case .field:
-      [
-        "training.mode": "set the top-level field 'protocol' to agreed (the default), paper or synchronous",
-        "quorum.signatures": "leave it out, since the default protocol signs; 'protocol: paper' does not",
-        "quorum.agreement": "leave it out, since the default protocol agrees on inputs; 'protocol: paper' does not",
-        "quorum.adapt_above_ms": "leave it out; servers wait for slow workers, or you give these the field 'work'",
-        "launch.files": "move the program and these files into a directory of their own, which is sent as a whole",
-        "model.process": "each worker now has its own Python process, so leave it out",
-        "quorum.delta_floor_ms": "Delta is no longer measured; set 'quorum.delta_ms'",
-        "training.pull": "synchronous runs now always use the filters; 'protocol: agreed' checks models by hashes",
-      ]
-    case .fault: ["hang": "write pause:step=STEP,ms=MILLISECONDS"]
-    case .rule, .attack, .preAggregation, .partition: [:]
-    }
-  }
-
   /// Maps the names that other tools use to ours.
   private var synonyms: [String: String] {
     switch self {
@@ -72,9 +46,9 @@ package enum Vocabulary: String {
     }
   }
 
-  /// What has replaced `name`, or else a question about the nearest of `known`; nil if there is neither.
+  /// What to do instead of `name`, or else a question about the nearest of `known`; nil if there is neither.
   package func advice(about name: String, at path: String? = nil, among known: [String]) -> String? {
-    retired[path ?? name] ?? path.flatMap(Self.replacement)
+    path.flatMap(Self.replacement)
       ?? NearestName.nearest(to: synonyms[name.lowercased()] ?? name, among: known).map { "did you mean '\($0)'?" }
   }
 

@@ -96,7 +96,6 @@ import Testing
     ),
     ("zero", .worker(0), ["from": 20, "until": 20], "'until' of 'zero' must be above 'from', which is 20"),
     ("zero", .worker(0), ["until": 0], "'until' of 'zero' must be above 'from', which is 0"),
-    ("hang", .worker(0), ["step": 5], "there is no fault 'hang'; write pause:step=STEP,ms=MILLISECONDS"),
     ("anti-cge", .server(2), [:], "'anti-cge' is not for servers; byzsgd faults lists the faults"),
     ("two-faced", .worker(2), [:], "'two-faced' is not for workers; byzsgd faults lists the faults"),
     ("drift", .worker(2), [:], "'drift' is not for workers; byzsgd faults lists the faults"),

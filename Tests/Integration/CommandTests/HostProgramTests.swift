@@ -127,7 +127,6 @@ import Testing
     try Data(count: 1_500_000).write(to: URL(filePath: "\(directory.path)/program/table.csv"))
     for (field, message) in [
       ("launch.max_megabytes=1", "exceed launch.max_megabytes"),
-      ("launch.files=[absent]", "into a directory of their own"),
       ("launch.environment=[NOT_SET_HERE]", "NOT_SET_HERE is not set here"),
       ("launch.environment=[BYZSGD_REPRODUCIBLE]", "each host has its own BYZSGD_REPRODUCIBLE"),
       ("launch.environment=[A=b]", "without a value"), ("launch.python=/bin/sh", "must be the path of Python"),

@@ -198,7 +198,7 @@ import Testing
 
   @Test(arguments: [
     ("reversed", "this is an attack"), ("slow:ms=50", "add for_ms"), ("drop", "add for_ms"),
-    ("partition:group=1", "'group' works only with --fault"), ("kill", "crash"), ("hang", "pause:step=STEP"),
+    ("partition:group=1", "'group' works only with --fault"), ("kill", "crash"),
   ])
   func injectRefuses(failure: String, reason: String) throws {
     let result = try Program.run("inject", files.path, "server-0", failure)

@@ -15,7 +15,6 @@ import Testing
     }
     try #require(try status("\(simulate) --run-directory attacked") == 0)
     try #require(try status("\(simulate) --set faults=null --run-directory honest") == 0)
-    #expect(try status("report attacked --without-attack") == 64)
     #expect(try status("report attacked honest") == 0)
     let page = try String(contentsOfFile: "\(directory.path)/report.html", encoding: .utf8)
     #expect(page.contains("<h1>2 runs</h1>"))

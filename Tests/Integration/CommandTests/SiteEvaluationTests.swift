@@ -101,7 +101,6 @@ import Testing
   }
 
   @Test func trainingAloneIsShownAndNotJudged() throws {
-    #expect(try Program.run("resume", run, "--compare-alone").errors.contains("now an option of byzsgd evaluate"))
     #expect(try Program.run("evaluate", run, program, "--compare-alone").errors.contains("name the site with --site"))
     let outvoted = try Program.run("evaluate", run, program, "--site", "few", "--compare-alone")
     #expect(outvoted.status == 0)

@@ -71,13 +71,4 @@ import Testing
     #expect(mistyped.status == 64)
     #expect(mistyped.errors.contains("BYZSGD_HASH_LIBRARY is 'ssl'"))
   }
-
-  @Test(arguments: [("pack", "collect RUN --pack FILE"), ("schema", "check --schema topology")])
-  func aRetiredCommandNamesItsOption(command: String, successor: String) throws {
-    #expect(try Program.run(command).errors.contains("byzsgd \(successor)"))
-  }
-
-  @Test func theRetiredVerdictNamesBothSuccessors() throws {
-    #expect(try Program.run("verdict").errors.contains(#/byzsgd export.*byzsgd evaluate --require/#))
-  }
 }

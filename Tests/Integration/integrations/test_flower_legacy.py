@@ -255,8 +255,6 @@ OWN_SERVER = "server=type('Own', (flwr.server.Server,), {})(client_manager=None)
         ("server.py", "history =", "for _ in 1, 2: history =", "starts Flower more than once"),
         ("server.py", "os.mkdir", "sys.exit()\nos.mkdir", "without calling start_server"),
         ("server.py", "os.mkdir", "flwr.server.workflow.DefaultWorkflow()(0, 0)\nos.mkdir", "secure aggregation"),
-        ("server.py", "flwr.server.ServerConfig", "dict", "ServerConfig(num_rounds=...), and not a dict"),
-        ("parts/task.py", "evaluate_fn=", "eval_fn=", "another version of Flower"),
         ("client.py", "import signal", "try: {}['cause']\nexcept KeyError: exit(1)", "KeyError: 'cause'"),
         ("client.py", "import signal", "from flwr.common import Weights", "another version of Flower"),
         ("client.py", "start_numpy_client(", "dict(", "without calling start_client"),

@@ -40,7 +40,7 @@ import Testing
 
   @Test(arguments: [
     ("training.clients_per_round=10", "no client sampling"), ("workers={count: 1000, byzantine: 100}", "median"),
-    ("faults.worker-0=hang", "write pause:step="), ("faults.worker-0=kill", "mean 'crash'"),
+    ("faults.worker-0=kill", "mean 'crash'"),
     ("faults.worker-0=gaussian", "mean 'random'"), ("faults.worker-0=badnets", "mean 'backdoor'"),
   ])
   func aRefusalNamesTheAlternative(field: String, advice: String) {

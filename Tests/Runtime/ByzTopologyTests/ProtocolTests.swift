@@ -52,12 +52,6 @@ import Testing
     #expect(problem.contains("protocol: paper"))
   }
 
-  @Test(arguments: ["training.mode", "quorum.signatures", "quorum.agreement"])
-  func removedFieldsNameTheirReplacement(field: String) {
-    let error = #expect(throws: (any Error).self) { try topology(5, 1, "\(field)=false") }
-    #expect(String(describing: error).contains("'protocol"))
-  }
-
   @Test func aRunsIDChangesItsDigestAndNothingElse() throws {
     let named = try topology(5, 1, "run_id=second-run")
     #expect(try named.digest != topology(5, 1).digest)

@@ -39,18 +39,11 @@ import Testing
 
   private static let mistakes = [
     Mistake(
-      6, "  pull: certified",
-      "training.pull: unknown key; synchronous runs now always use the filters; 'protocol: agreed' checks models by "
-        + "hashes"),
-    Mistake(
       18, "quorum: {delta_ms: -1}", "quorum.delta_ms: must be an integer from 0 to 86400000, not '-1'"),
     Mistake(
       18, "quorum: {delta_ms: 86400001}", "quorum.delta_ms: must be an integer from 0 to 86400000, not '86400001'"),
     Mistake(
       18, "quorum: {delta_ms: 1.5}", "quorum.delta_ms: must be an integer from 0 to 86400000, not '1.5'"),
-    Mistake(
-      18, "quorum: {delta_floor_ms: 50}",
-      "quorum.delta_floor_ms: unknown key; Delta is no longer measured; set 'quorum.delta_ms'"),
     Mistake(18, "quorum: {detla_ms: 100}", "quorum.detla_ms: unknown key; did you mean 'delta_ms'?"),
   ]
 

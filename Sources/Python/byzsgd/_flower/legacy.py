@@ -19,7 +19,7 @@ from flwr.serverapp import ServerApp
 
 from .grid import node_id
 from .observation import ObservedStrategy
-from .output import of_other_version, refuse
+from .output import refuse
 from .site import Site
 
 try:
@@ -43,8 +43,6 @@ def run_server(
     site: Site, server: Any = None, config: Any = None, strategy: Any = None, client_manager: Any = None, **_: Any
 ) -> Any:
     """Runs all rounds, and returns Flower's `History`. The options are those of `start_server`."""
-    if isinstance(config, dict):
-        refuse(of_other_version("config must be flwr.server.ServerConfig(num_rounds=...), and not a dict"))
     if server is None:
         server = Server(
             client_manager=SimpleClientManager() if client_manager is None else client_manager, strategy=strategy

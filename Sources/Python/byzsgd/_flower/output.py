@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
 import sys
 from collections.abc import Callable, Iterator
 from typing import NoReturn
@@ -16,10 +15,6 @@ from .._node.bridge import Bridge, NodeGone
 from .._versions import SUPPORTED
 
 _NODE_OUTPUT = os.dup(2)
-# What Python says about the arguments that Flower 1.0 has changed.
-_OLD_ARGUMENTS = re.compile(
-    r"unexpected keyword argument '(eval_fn|fraction_eval|min_eval_clients)'|get_parameters\(\) .* argument 'config'"
-)
 
 # Gets a fatal error in the client's process, which has no connection to the node.
 report: Callable[[BaseException], None] | None = None
@@ -77,16 +72,12 @@ def fatal_errors() -> Iterator[None]:
         end_with(error)
 
 
-def of_other_version(difference: str) -> str:
-    return (
-        f"the app was written for another version of Flower than {flwr.__version__}: {difference}. Install its "
-        f"version if that is within '{SUPPORTED['flwr'].requirement('flwr')}', or else update the app"
-    )
-
-
 def with_known_cause(error: BaseException) -> BaseException:
     if _is_missing_in_flower(error):
-        return UnsupportedError(of_other_version(str(error)))
+        return UnsupportedError(
+            f"the app was written for another version of Flower than {flwr.__version__}: {error}. Install its "
+            f"version if that is within '{SUPPORTED['flwr'].requirement('flwr')}', or else update the app"
+        )
     text = str(error).replace(os.getcwd(), "")
     if isinstance(error, OSError) and ("../" in text or f"{os.path.dirname(os.getcwd())}/" in text):
         annotate(
@@ -98,8 +89,6 @@ def with_known_cause(error: BaseException) -> BaseException:
 
 
 def _is_missing_in_flower(error: BaseException) -> bool:
-    if isinstance(error, TypeError):
-        return bool(_OLD_ARGUMENTS.search(str(error)))
     if isinstance(error, ImportError):
         return (error.name or "").startswith("flwr.")
     return isinstance(error, AttributeError) and str(error).startswith(("module 'flwr.", "module 'flwr'"))

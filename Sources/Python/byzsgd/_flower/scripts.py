@@ -23,7 +23,7 @@ from .._node.workspace import making_room
 from . import legacy
 from .app import App
 from .generators import pickled_without_generators
-from .output import of_other_version, refuse
+from .output import refuse
 from .process import Service
 from .settings import PARTITION_ADVICE, Settings
 from .site import Site
@@ -108,8 +108,6 @@ class Scripts(App):
     def _start_simulation(self, site: Site, *, client_fn: Any, num_clients: int | None = None, **options: Any) -> Any:
         if options.get("clients_ids") is not None or num_clients is None:
             refuse("start_simulation needs num_clients, and no clients_ids, as in all supported versions of Flower")
-        if "num_rounds" in options:
-            refuse(of_other_version("start_simulation takes config=ServerConfig(num_rounds=...)"))
         self._simulate(ClientApp(client_fn=client_fn), num_clients)
         return legacy.run_server(site, **options)
 
@@ -163,8 +161,6 @@ class ScriptPair(Scripts):
 
     def run_client(self, service: Service) -> None:
         def start_client(*others: Any, client: Any = None, client_fn: Any = None, **_: Any) -> None:
-            if client is None and client_fn is None:
-                refuse(of_other_version("start_client takes its arguments by name, as in client=..."))
             if self._has_started:
                 # The script reconnects after the last round.
                 sys.exit()

@@ -62,12 +62,9 @@ struct ManifestsCommand: Command {
   @Option(help: "The number of NVIDIA GPUs for each worker.")
   var gpus = 0
 
-  @Option(help: .private) var file: String?
-
   @OptionGroup var code: CodeOption
 
   func perform() throws -> Int32 {
-    try require(file == nil, "--file: move the file and the program into a directory, which pods get as a whole")
     let path = options.topology
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()

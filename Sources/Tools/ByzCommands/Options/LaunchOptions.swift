@@ -34,15 +34,10 @@ struct LaunchOptions: ParsableArguments {
   @Flag(help: .private)
   var suggestNext = false
 
-  /// Accepted only to name its replacement.
-  @Flag(help: .private)
-  var compareAlone = false
-
   /// The values of `--set`, and what follows `--`.
   var assignments: [String] { overrides.fields.assignments + arguments.assignments }
 
   func validate() throws {
-    if compareAlone { throw ValidationError("--compare-alone is now an option of \(executableName) evaluate") }
     guard hosts.detach else { return }
     if terminal.json {
       throw ValidationError("--json cannot be combined with --detach; pass it to \(executableName) follow")

@@ -42,9 +42,6 @@ struct ReportCommand: Command {
   @Option(help: "With --page: its port. Default: 8710, or any free port if that is in use.")
   var port: UInt16?
 
-  @Flag(help: .private)
-  var withoutAttack = false
-
   @Option(
     help: ArgumentHelp(
       "For a sweep: draw a panel for each value of this axis. Repeatable. Default: one for each row of its table.",
@@ -52,8 +49,6 @@ struct ReportCommand: Command {
   var panels: [String] = []
 
   func perform() throws -> Int32 {
-    try require(
-      !withoutAttack, "--without-attack: run \(executableName) simulate with --set 'faults={}', and pass both runs")
     let drawsSweep = runs.contains(where: SweepHistory.isThere) && [.html, .svg].contains(format)
     try require(panels.isEmpty || drawsSweep, "--panels is only for the figures of a sweep, as html or svg")
     if page { return try servePage() }
