@@ -63,7 +63,7 @@ package struct NodeHistory: Sendable {
   package private(set) var evaluations: Downsampled<Evaluation>
   /// The last counts of each worker.
   package private(set) var counts: [NodeID: MomentumCounts] = [:]
-  /// The highest accuracy in a long run, which `evaluations` may lack.
+  /// The highest accuracy, which `evaluations` may lack in a long run.
   package private(set) var bestAccuracy: Double?
   /// The last generations since the run was started or resumed, by number.
   package private(set) var generations: [Int: Entry] = [:]
@@ -119,9 +119,7 @@ package struct NodeHistory: Sendable {
 
   private func keeps(_ step: Int, for topic: MetricsLine.Topic) -> Bool {
     switch (role, topic) {
-    case (_, .step), (_, .omitted), (.server, .counted): true
-    // The last step need not be a multiple of the interval.
-    case (.server, .evaluated): evaluations.keeps(step) || !step.isMultiple(of: evaluateEvery)
+    case (_, .step), (_, .omitted), (.server, .counted), (.server, .evaluated): true
     default: false
     }
   }
@@ -156,6 +154,11 @@ package struct NodeHistory: Sendable {
         projection: projection.count == Vector.projectionCount ? projection : [],
         noise: noise.count <= 2 && noise.allSatisfy { $0.isFinite && $0 >= 0 } ? noise : [])
     case .evaluated(let step, let accuracy, let loss, let reportedMetrics, _) where metrics.steps ~= step:
+      if let accuracy, 0...1 ~= accuracy { bestAccuracy = max(bestAccuracy ?? 0, accuracy) }
+      // The last step need not be a multiple of the interval.
+      guard evaluations.keeps(step) || !step.isMultiple(of: evaluateEvery) || step == metrics.steps.upperBound else {
+        return
+      }
       evaluations[step] = Evaluation(
         time: time, accuracy: accuracy.flatMap { 0...1 ~= $0 ? $0 : nil },
         loss: loss.flatMap { Bounds.isMetric($0) ? $0 : nil },

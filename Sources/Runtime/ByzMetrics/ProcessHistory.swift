@@ -22,13 +22,11 @@ package struct ProcessHistory: Sendable {
   /// Whether the last process is not the first one, after a restart or a resumption.
   package var hasSeveral: Bool { started != began ?? started }
 
-  package var sent: [String: TrafficCounters.Sent] { totalSent(withLast: lastSent) }
-
-  /// The messages of all processes, if the last one has sent `last`.
-  package func totalSent(withLast last: [String: TrafficCounters.Sent]) -> [String: TrafficCounters.Sent] {
-    let all = previouslySent.merging(last, uniquingKeysWith: +)
+  /// The messages of all processes.
+  package var sent: [String: TrafficCounters.Sent] {
+    let all = previouslySent.merging(lastSent, uniquingKeysWith: +)
     // An untrusted host may have written impossible counts.
-    return Bounds.areCounts(all) ? all : last
+    return Bounds.areCounts(all) ? all : lastSent
   }
 
   /// Seconds from the start of the first process to `line`.

@@ -25,17 +25,17 @@ struct MetricsPage {
 
   /// Requests the metrics from the node's main thread, and waits for its answer.
   private var response: WebServer.Response {
-    let answer = Mutex<(NodeSummary, CPUTime)?>(nil)
+    let answer = Mutex<(NodeSnapshot, CPUTime)?>(nil)
     let isAnswered = DispatchSemaphore(value: 0)
     mailbox.post(
-      .metricsRequested { summary, cpu in
-        answer.withLock { $0 = (summary, cpu) }
+      .metricsRequested { snapshot, cpu in
+        answer.withLock { $0 = (snapshot, cpu) }
         isAnswered.signal()
       })
     _ = isAnswered.wait(timeout: .now() + Self.timeout)
-    guard let (summary, cpu) = answer.withLock({ $0 }) else { return .unavailable }
-    let usage = ResourceUsage(at: summary.step, cpu: { cpu })
+    guard let (snapshot, cpu) = answer.withLock({ $0 }) else { return .unavailable }
+    let usage = ResourceUsage(at: snapshot.summary.step, cpu: { cpu })
     return WebServer.Response(
-      PrometheusText(of: summary, using: usage, steps: steps).text, type: "text/plain; version=0.0.4; charset=utf-8")
+      PrometheusText(of: snapshot, using: usage, steps: steps).text, type: "text/plain; version=0.0.4; charset=utf-8")
   }
 }

@@ -120,7 +120,7 @@ extension Node {
     case .interrupted:
       lifecycle.finish(.interrupted, "stopped by a signal at step \(record.reachedStep)")
     case .metricsRequested(let answer):
-      answer(record.summary(.interrupted, reason: nil, try links.report(silentFor: .zero).counters), cpuTime)
+      answer(record.snapshot(try links.report(silentFor: .zero).counters), cpuTime)
     }
   }
 }

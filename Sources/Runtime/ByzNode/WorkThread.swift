@@ -121,7 +121,7 @@ enum NodeEvent: Sendable {
   /// The process received a signal to stop.
   case interrupted
   /// A request for the node's current metrics.
-  case metricsRequested(@Sendable (NodeSummary, CPUTime) -> Void)
+  case metricsRequested(@Sendable (NodeSnapshot, CPUTime) -> Void)
 }
 
 /// Passes events to a node's main thread, and wakes it.

@@ -57,9 +57,8 @@ enum SampleRun {
       NodeSummary(
         id: "\(node)", outcome: .completed, reason: "a reason", step: 3, restarts: 1, startedAt: 1.7e9, firstStep: 1,
         firstStepAt: 1.7e9 + 1, lastStepAt: 1.7e9 + 2, accuracy: 0.5, loss: 0.25, metrics: ["top-5": 0.75],
-        evaluatedStep: 3, selected: ["worker-0": 1], arrived: ["server-0": 0.5],
+        evaluatedStep: 3,
         momentums: momentums, forged: .init(overheard: 1, estimated: 2), pulled: ["median": 3],
-        sent: ["model": .init(messages: 12, bytes: 960)],
         dropped: ["worker-0": ["late": 2], "unknown": ["magic": 1], "10.0.0.1": ["unknownKey": 1]], missingLines: 1,
         usage: [1, 3].map { ResourceUsage(step: $0, residentBytes: 4096, proportionalBytes: 2048, cpu: time) },
         seed: topology.seed, topologyDigest: topology.digestText, version: Version.current)

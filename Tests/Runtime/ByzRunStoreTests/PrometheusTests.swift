@@ -51,6 +51,6 @@ import Testing
     var traffic = TrafficCounters()
     work(record, &traffic)
     let usage = ResourceUsage(step: 1, residentBytes: 1, proportionalBytes: 1, cpu: CPUTime())
-    return PrometheusText(of: record.summary(.interrupted, reason: nil, traffic), using: usage, steps: 10).text
+    return PrometheusText(of: record.snapshot(traffic), using: usage, steps: 10).text
   }
 }

@@ -28,12 +28,11 @@ import Testing
   }
 
   private func summary(
-    of id: NodeID, step: Int, first: Double, last: Double, accuracy: Double?, selected: [String: Double]?
+    of id: NodeID, step: Int, first: Double, last: Double, accuracy: Double?
   ) -> NodeSummary {
     NodeSummary(
       id: "\(id)", fault: nil, outcome: .completed, reason: nil, step: step, startedAt: 90, firstStepAt: first,
-      lastStepAt: last, accuracy: accuracy, loss: accuracy, evaluatedStep: step, selected: selected,
-      sent: ["model": .init(messages: 2, bytes: 10)],
+      lastStepAt: last, accuracy: accuracy, loss: accuracy, evaluatedStep: step,
       dropped: ["worker-3": ["late": 1]],
       usage: [usage(at: 1, seconds: first), usage(at: step, seconds: last)], seed: 1,
       topologyDigest: (try? topology().digestText) ?? "", version: "")
@@ -138,7 +137,7 @@ import Testing
             step: step + 1, parameters: Vector([1]), contributors: honest + (step < arrived ? [attacker] : []),
             selected: [honest[0]])
         })
-      #expect(summary.arrived?["worker-3"] == Double(arrived) / 4 && summary.arrived?["worker-0"] == 1)
+      #expect(summary.step == 4)
     }
     let servers = (0..<4).map { NodeID.server($0) }
     for (worker, arrived) in [(0, 1), (1, 0), (3, 4)] {
@@ -147,7 +146,7 @@ import Testing
       }
       let forgeries = (0..<3).map { Report.forged(step: $0, samples: 2, areOverheard: $0 > 0) }
       let summary = try record(.worker(worker), worker == 3 ? estimates + forgeries : estimates)
-      #expect(summary.arrived?["server-4"] == Double(arrived) / 4 && summary.step == 4)
+      #expect(summary.step == 4)
     }
     let run = build(topology, in: directory, launchedAt: 0)
     // Only honest nodes count: the median of the servers, and the mean of the workers.

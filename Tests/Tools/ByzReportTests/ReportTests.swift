@@ -231,7 +231,7 @@ import Testing
           .evaluated(step: 40, accuracy: accuracy, loss: 1),
         ], of: server)
       let summary = NodeSummary(
-        id: "\(server)", outcome: .completed, step: 40, startedAt: 100, accuracy: accuracy, loss: 1, sent: [:],
+        id: "\(server)", outcome: .completed, step: 40, startedAt: 100, accuracy: accuracy, loss: 1,
         dropped: [:], usage: [], seed: topology.seed, topologyDigest: topology.digestText, version: "")
       try JSON.write(summary, to: directory.summary(of: server))
     }

@@ -18,10 +18,11 @@ final class NodeMetrics {
   /// The steps without a line since the last line `omitted`, and the last of them.
   private var omitted: Tally
   private var lastOmitted = 0
+  /// All steps of this process.
+  private(set) var total: Tally
   /// The highest accuracy of this process, and the one that a line `omitted` has.
   private var bestAccuracy: Double?
   private var writtenAccuracy: Double?
-  private var hasStep = false
   /// For each kind of irregular event, the first step at which it gets a line again.
   private var nextSteps: [String: Int] = [:]
 
@@ -32,6 +33,7 @@ final class NodeMetrics {
     training = topology.training
     noSteps = Tally(of: id.role, in: topology.quorums)
     omitted = noSteps
+    total = noSteps
     let spared = 2 * NodeFile.checkpoint.limit(in: topology)
     let path = directory.recent(of: id)
     permanent = try MetricsLog(
@@ -62,7 +64,7 @@ final class NodeMetrics {
     let isKept = isKept ?? keeps(event)
     switch event {
     case .updated(let step, _, _, _, _, _), .estimated(let step, _, _, _, _):
-      hasStep = true
+      total.count(event)
       if isKept {
         writeOmitted(at: seconds)
       } else {
@@ -99,7 +101,7 @@ final class NodeMetrics {
       && Thinning.keeps((step - 1) / training.gatherEvery):
       true
     // Readers learn from a process's first step that it has completed one, and when a new member joined.
-    case .updated(let step, _, _, _, _, _), .estimated(let step, _, _, _, _): !hasStep || Thinning.keeps(step)
+    case .updated(let step, _, _, _, _, _), .estimated(let step, _, _, _, _): total.steps == 0 || Thinning.keeps(step)
     case .rejected(let step, _, _, _, _), .forged(let step, _, _): Thinning.keeps(step)
     case .evaluated(let step, _, _, _, _): training.keepsEvaluation(of: step)
     case .adopted(let step, _): step == training.steps || isDue("adopted", at: step)

@@ -9,6 +9,9 @@ import Foundation
 import Logging
 
 /// Writes a node's files: metrics of each step, its summary, and checkpoints.
+///
+/// What a run adds up over all processes of a node is only in its metrics, from which `NodeHistory` counts it. The
+/// summary has the outcome and the result, which must survive a full disk, and what only the last process can know.
 package final class NodeRecord {
   private let id: NodeID
   private let topology: Topology
@@ -23,11 +26,8 @@ package final class NodeRecord {
   private let logger: Logger?
   /// The summary without the values that are computed at the end.
   private var known: NodeSummary
-  /// The number of quorums so far. `arrivals` counts how many of them included each peer. On servers, `selections`
-  /// counts how often the aggregation rule selected each worker.
-  private var quorumsUsed = 0
-  private var arrivals: [NodeID: Int] = [:]
-  private var selections: [NodeID: Int] = [:]
+  /// The number of steps that this process has computed.
+  private var computedSteps = 0
   /// The last step at which each kind of event was counted. Simulated nodes repeat steps after an outage, which must
   /// not count twice.
   private var countedSteps: [String: Int] = [:]
@@ -57,7 +57,7 @@ package final class NodeRecord {
   /// generation.
   private var wasStopped: Bool
   /// Whether the site still resumes the run. The node may complete the one step that was under way at the stop.
-  package var isResuming: Bool { wasStopped && quorumsUsed <= 1 }
+  package var isResuming: Bool { wasStopped && computedSteps <= 1 }
   package var step: Int { known.step }
   /// The current step, or that of the previous process until this one has completed a step.
   package var reachedStep: Int { known.firstStep == nil ? max(step, earlierStep) : step }
@@ -94,7 +94,7 @@ package final class NodeRecord {
       id: "\(id)", fault: topology.faults[id]?.description, outcome: .interrupted, step: 0,
       restarts: metrics.permanent.previousStarts, startedAt: startedAt,
       pulled: isPulling ? Dictionary(uniqueKeysWithValues: ModelSource.allCases.map { ($0.rawValue, 0) }) : nil,
-      rejected: isPulling ? [:] : nil, sent: [:], dropped: [:], usage: [], seed: topology.seed,
+      rejected: isPulling ? [:] : nil, dropped: [:], usage: [], seed: topology.seed,
       topologyDigest: topology.digestText, version: Version.current)
     if topology.agreesOnInputs { known.agreement = AgreementCounts() }
     var earlier = directory.metricsFollower(of: id, in: topology)
@@ -198,12 +198,11 @@ package final class NodeRecord {
     let isLastGradient = if case .estimated(topology.training.steps - 1, _, _, _, _) = report { true } else { false }
     watchModel(in: report)
     switch report {
-    case .updated(let step, _, let contributors, let selected, let sample):
+    case .updated(let step, _, let contributors, _, let sample):
       known.step = step
       repeated.reach(step, isComputed: true)
       if let sample { compare(sample, from: contributors) }
-      for worker in selected { selections[worker, default: 0] += 1 }
-      countArrivals(contributors)
+      noteComputedStep()
     case .adopted(let step, _, _):
       known.agreement?.adopted += 1
       known.step = step
@@ -213,9 +212,9 @@ package final class NodeRecord {
       repeated.reach(step, isComputed: false)
       // Persist the highest step: the other lines would tell the next process only the last one.
       if step < repeated.highestStep { write(.repeated(repeated)) }
-    case .estimated(let step, _, let contributors, let source, _):
+    case .estimated(let step, _, _, let source, _):
       known.step = step + 1
-      countArrivals(contributors)
+      noteComputedStep()
       if isFirst("source", at: known.step - 1) { known.pulled?[source.rawValue, default: 0] += 1 }
     case .rejected(let step, let server, let refusal):
       if isFirst("\(refusal.name) \(server)", at: step) {
@@ -295,11 +294,10 @@ package final class NodeRecord {
     return true
   }
 
-  private func countArrivals(_ contributors: [NodeID]) {
+  private func noteComputedStep() {
     if keepsResult { unlink(directory.summary(of: id)) }
     keepsResult = false
-    quorumsUsed += 1
-    for peer in contributors { arrivals[peer, default: 0] += 1 }
+    computedSteps += 1
   }
 
   package func note(_ result: Evaluation, step: Int) {
@@ -353,8 +351,7 @@ package final class NodeRecord {
     writeCounts()
     queue.wait()
     metrics.writeOmitted(at: clock.elapsed())
-    // If the run is resumed, the counts of this process are read from here.
-    if !isServing { write(.sent(traffic.sent)) }
+    metrics.write(.sent(traffic.sent), at: clock.elapsed())
     var summary = summary(outcome, reason: reason, traffic)
     if isServing { summary.isServing = true }
     if keepsResult, ![.completed, .left, .stopped].contains(outcome) { return summary }
@@ -383,46 +380,39 @@ package final class NodeRecord {
     }
   }
 
-  package func summary(_ outcome: Outcome, reason: String?, _ traffic: TrafficCounters) -> NodeSummary {
+  private func summary(_ outcome: Outcome, reason: String?, _ traffic: TrafficCounters) -> NodeSummary {
     queue.wait()
     var summary = known
     summary.outcome = outcome
     summary.reason = reason
+    summary.step = reachedStep
     // If the last evaluation was interrupted, an earlier one says nothing about the final model.
     if outcome == .completed, let evaluated = known.evaluatedStep, evaluated != step {
       summary.take(Evaluation(accuracy: nil, loss: .nan), step: nil)
     }
-    // Steps that are repeated after a restart count again.
-    summary.nonfinite = min(fallbacks.nonfinite, topology.training.steps).ifPositive
-    summary.unusableExamples = fallbacks.unusableExamples.ifPositive
-    summary.resets = fallbacks.resets.ifPositive
     if unmovedModel != nil { summary.unmoved = true }
-    if quorumsUsed > 0 {
-      summary.arrived = shares(arrivals)
-      if id.role == .server {
-        summary.selected = shares(selections)
-        summary.weights = weights.means
-        summary.deviations = deviations.means
-        summary.identical = identical.workers
-        summary.suppressed = suppressed.shares
-      }
+    if computedSteps > 0, id.role == .server {
+      summary.weights = weights.means
+      summary.deviations = deviations.means
+      summary.identical = identical.workers
+      summary.suppressed = suppressed.shares
     }
-    summary.sent = traffic.sent
     summary.dropped = traffic.dropped
     if metrics.permanent.missingLines > 0 { summary.missingLines = metrics.permanent.missingLines }
     return summary
   }
 
-  private func shares(_ counts: [NodeID: Int]) -> [String: Double] {
+  /// What this process has done so far.
+  package func snapshot(_ traffic: TrafficCounters) -> NodeSnapshot {
+    let summary = summary(.interrupted, reason: nil, traffic)
     let peers = id.role == .server ? topology.quorums.workerIDs : topology.quorums.serverIDs
-    return Dictionary(uniqueKeysWithValues: peers.map { ("\($0)", Double(counts[$0] ?? 0) / Double(quorumsUsed)) })
+    return NodeSnapshot(summary: summary, tally: metrics.total, peers: peers, sent: traffic.sent)
   }
 }
 
 extension NodeSummary {
   mutating func take(_ evaluation: Evaluation, step: Int?) {
     accuracy = evaluation.accuracy.flatMap { $0.isFinite ? $0 : nil }
-    if let accuracy { bestAccuracy = max(bestAccuracy ?? 0, accuracy) }
     loss = Bounds.isMetric(evaluation.loss) ? evaluation.loss : nil
     metrics = evaluation.metrics.filter { Bounds.isMetric($0.value) }
     evaluatedStep = step

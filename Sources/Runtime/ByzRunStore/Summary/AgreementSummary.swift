@@ -115,7 +115,7 @@ package struct AgreementSummary: Codable, Equatable, Sendable {
     let all = servers.compactMap { server in server.agreement.map { (server.id, $0) } }
     guard !all.isEmpty else { return nil }
     counts = AgreementCounts(medianOf: all)
-    fetchedVectors = servers.compactMap { $0.sent["input"]?.messages }.reduce(0, +)
+    fetchedVectors = run.honestServers.compactMap { $0.history.processes.sent["input"]?.messages }.reduce(0, +)
     requestedModels = (servers + workers).compactMap(\.agreement?.requested).reduce(0, +)
     adoptions = Dictionary(uniqueKeysWithValues: all.map { ($0, $1.adopted) }).filter { $0.value > 0 }
     let usual = counts.failed

@@ -40,7 +40,6 @@ extension NodeSummary {
       ("its times", [startedAt, firstStepAt ?? 0, lastStepAt ?? 0].allSatisfy(Bounds.isTime)),
       ("its last step before its first", lastStepAt.map { $0 >= firstStepAt ?? $0 } ?? true),
       ("its accuracy", accuracy.map((0...1).contains) ?? true),
-      ("its best accuracy", bestAccuracy.map((0...1).contains) ?? true),
       ("its loss", loss.map(Bounds.isMetric) ?? true),
       ("its initial loss", initialLoss.map(Bounds.isMetric) ?? true),
       ("its ledger's total", 0...1e300 ~= ledgerEpsilon ?? 0),
@@ -48,7 +47,7 @@ extension NodeSummary {
         "its metrics",
         Bounds.areNames((metrics ?? [:]).keys) && (metrics ?? [:]).values.allSatisfy(Bounds.isMetric)
       ),
-      ("its shares", [selected ?? [:], arrived ?? [:], weights ?? [:]].allSatisfy { Self.areShares($0, of: ids) }),
+      ("its shares", Self.areShares(weights ?? [:], of: ids)),
       ("its deviations", (deviations ?? [:]).allSatisfy { ids.contains($0.key) && $0.value.isWithinBounds }),
       ("its suppressed tensors", Self.areShares(suppressed ?? [:], of: Set(topology.model.tensors.map(\.name)))),
       ("its identical workers", ids.isSuperset(of: identical ?? [])),
@@ -56,17 +55,14 @@ extension NodeSummary {
       ("its agreements", agreement?.isPossible(in: topology) ?? true),
       ("its waits", (waited ?? [:]).allSatisfy { ids.contains($0.key) && 0...1e10 ~= $0.value }),
       ("its forgeries", forged.map { steps.contains($0.overheard) && steps.contains($0.estimated) } ?? true),
-      ("its non-finite gradients", steps.contains(nonfinite ?? 0)),
-      ("its examples", [trainingExamples ?? 0, unusableExamples ?? 0].allSatisfy(Bounds.isCount)),
+      ("its examples", Bounds.isCount(trainingExamples ?? 0)),
       ("its warnings", hasBoundedWarnings),
-      ("its resets", Bounds.isCount(resets ?? 0)),
       (
         "its pulls",
         (pulled ?? [:]).allSatisfy { ModelSource(rawValue: $0.key) != nil && steps.contains($0.value) }
           && steps.contains((pulled ?? [:]).values.reduce(0, +))
       ),
       ("its rejections", (rejected ?? [:]).allSatisfy { Self.areRejections($0.value, of: $0.key, in: topology) }),
-      ("its counts of messages sent", Bounds.areCounts(sent)),
       ("its counts of messages dropped", dropped.allSatisfy { Self.areDrops($0.value, of: $0.key, in: ids) }),
       ("its missing lines", Bounds.isCount(missingLines ?? 0)),
       ("its use of the machine", Self.isUsage(usage, steps: steps)),

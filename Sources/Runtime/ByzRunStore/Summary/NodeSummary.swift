@@ -66,7 +66,7 @@ package struct NodeSummary: Codable, Sendable {
   package var reason: String?
   /// A server's number of updates, or a worker's number of momentums, including skipped steps.
   package var step: Int
-  /// The number of restarts. Fallbacks cover all processes, other values only the last one.
+  /// The number of restarts. Other counts cover only the last process.
   package var restarts = 0
   /// In seconds since 1970, like all times; in a simulated run, since its start.
   package var startedAt: Double
@@ -77,8 +77,6 @@ package struct NodeSummary: Codable, Sendable {
   package var lastStepAt: Double?
   /// Servers only: on the whole test set, at the last evaluation; nil for models without classes.
   package var accuracy: Double?
-  /// The highest accuracy of this process.
-  package var bestAccuracy: Double?
   package var loss: Double?
   /// The loss of the model of step 0 on the same test set.
   package var initialLoss: Double?
@@ -94,10 +92,6 @@ package struct NodeSummary: Codable, Sendable {
   package var suppressed: [String: Double]?
   /// Servers only: the workers whose momentums mostly had the same bits as another worker's.
   package var identical: [String]?
-  /// Servers only: for each worker, the share of the steps in which the rule selected its momentum.
-  package var selected: [String: Double]?
-  /// For each peer, the share of the steps in which its vector was in the quorum that the node used.
-  package var arrived: [String: Double]?
   /// Servers that agree on inputs only.
   package var agreement: AgreementCounts?
   /// Servers only, by peer: the seconds for which the server has waited for it after most others had answered.
@@ -106,16 +100,10 @@ package struct NodeSummary: Codable, Sendable {
   package var momentums: MomentumCounts?
   /// Only for workers with a fault that forges from honest momentums.
   package var forged: Forgeries?
-  /// Workers only: the number of steps with a non-finite loss or gradient; nil for none.
-  package var nonfinite: Int?
   /// Workers only: the number of its training examples; nil if that is unknown or private.
   package var trainingExamples: Int?
   /// Private workers only: the epsilon of all runs in the site's ledger. Partners do not get it.
   package var ledgerEpsilon: Double?
-  /// Workers only: the number of examples that cannot be used; nil for none.
-  package var unusableExamples: Int?
-  /// Workers only: how often the program has reset its optimizer; nil for never.
-  package var resets: Int?
   /// What the node's program has warned of; nil for nothing.
   package var warnings: [String]?
   /// Servers only: true if the trained part of its model has always been that of step 0.
@@ -124,8 +112,6 @@ package struct NodeSummary: Codable, Sendable {
   package var pulled: [String: Int]?
   /// Workers of synchronous runs only: rejected models, by server and reason (`ModelRejection.name`).
   package var rejected: [String: [String: Rejections]]?
-  /// Messages and bytes, by kind of message.
-  package var sent: [String: TrafficCounters.Sent]
   /// Numbers of dropped messages, by peer and reason.
   package var dropped: [String: [String: Int]]
   /// The number of lines missing in `metrics.jsonl` because the disk or the file was full; nil for none.

@@ -1,13 +1,31 @@
+import ByzMetrics
+import ByzProtocol
+
+/// What a node's process has done so far.
+package struct NodeSnapshot: Sendable {
+  package let summary: NodeSummary
+  let tally: Tally
+  /// The nodes that `tally` counts.
+  let peers: [NodeID]
+  let sent: [String: TrafficCounters.Sent]
+
+  /// By peer: the share of the steps that `counts`, a part of `tally`, has.
+  fileprivate func shares(_ counts: [Int]) -> [String: Double]? {
+    guard tally.steps > 0, !counts.isEmpty else { return nil }
+    return Dictionary(uniqueKeysWithValues: peers.map { ("\($0)", Double(counts[$0.index]) / Double(tally.steps)) })
+  }
+}
+
 /// A node's metrics in Prometheus' text format, with names and units as it recommends.
 package struct PrometheusText {
   private let node: String
   package private(set) var text = ""
 
   /// - Parameters:
-  ///   - summary: the node's current summary.
   ///   - usage: the process's resource usage.
   ///   - steps: the number of steps of the run.
-  package init(of summary: NodeSummary, using usage: ResourceUsage, steps: Int) {
+  package init(of snapshot: NodeSnapshot, using usage: ResourceUsage, steps: Int) {
+    let summary = snapshot.summary
     node = summary.id
     let labels = [
       ("role", String(summary.id.prefix { $0 != "-" })), ("fault", summary.fault ?? ""),
@@ -21,14 +39,17 @@ package struct PrometheusText {
     add("loss", "Loss on the test set, at the last evaluation.", summary.loss)
     add("measure", "Metrics of your program, at the last evaluation.", by: "name", summary.metrics)
     add(
-      "selected_ratio", "Share of the steps in which the rule used a worker's momentum.", by: "peer", summary.selected)
-    add("arrived_ratio", "Share of the steps in which a peer's vector arrived in time.", by: "peer", summary.arrived)
+      "selected_ratio", "Share of the steps in which the rule used a worker's momentum.", by: "peer",
+      snapshot.shares(snapshot.tally.used))
+    add(
+      "arrived_ratio", "Share of the steps in which a peer's vector arrived in time.", by: "peer",
+      snapshot.shares(snapshot.tally.arrived))
     let fates = summary.momentums.map { ["early": $0.early, "grace": $0.grace, "late": $0.late, "used": $0.used] }
     add(
       "momentums_total", "Steps by what became of the worker's momentum: the median of its servers' counts.",
       by: "fate", fates?.mapValues { Double($0) })
-    add("sent_messages_total", "Messages sent, by kind.", by: "kind", summary.sent.mapValues { Double($0.messages) })
-    add("sent_bytes_total", "Bytes sent, by kind.", by: "kind", summary.sent.mapValues { Double($0.bytes) })
+    add("sent_messages_total", "Messages sent, by kind.", by: "kind", snapshot.sent.mapValues { Double($0.messages) })
+    add("sent_bytes_total", "Bytes sent, by kind.", by: "kind", snapshot.sent.mapValues { Double($0.bytes) })
     add(
       "dropped_messages_total", "Dropped messages and rejected connections, by peer and reason.",
       summary.dropped.sorted { $0.key < $1.key }.flatMap { peer, reasons in

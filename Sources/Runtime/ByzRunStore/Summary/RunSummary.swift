@@ -265,7 +265,12 @@ struct SummaryBuilder {
 
   func build() -> RunSummary {
     let history = RunHistory(of: topology, in: directory).updated()
-    let summaries = nodeSummaries(with: history)
+    let summaries = history.nodes.keys.reduce(into: [NodeID: NodeSummary]()) {
+      $0[$1] = directory.readSummary(of: $1, in: topology)
+    }
+    func histories(of nodes: some Sequence<NodeSummary>) -> [NodeHistory] {
+      nodes.compactMap { NodeID($0.id).flatMap { history.nodes[$0] } }
+    }
     let honest = summaries.filter { topology.isHonest($0.key) && !result.lost.contains($0.key) }
     // In the nodes' order, since the rounding of sums depends on it. What a site's server has measured before the run
     // went on without it says nothing of the run's model.
@@ -283,8 +288,8 @@ struct SummaryBuilder {
     let isSiteAtEnd = history.site != nil && [.completed, .uncertified].contains(result.outcome)
     let steps = isSiteAtEnd ? topology.training.steps : typical?.step ?? history.step
     let seconds = typical?.seconds
-    let sent: [String: TrafficCounters.Sent] = honest.values.reduce(into: [:]) {
-      $0.merge($1.sent, uniquingKeysWith: +)
+    let sent: [String: TrafficCounters.Sent] = histories(of: honest.values).reduce(into: [:]) {
+      $0.merge($1.processes.sent, uniquingKeysWith: +)
     }
     let finished = servers.filter { $0.outcome == .completed }.compactMap { NodeID($0.id) }
     // An untrusted summary may contain any times, and JSON has no infinity.
@@ -293,8 +298,9 @@ struct SummaryBuilder {
     var cpu = roles.compactMapValues { $0.compactMap(\.cpuPerStep).max { $0.total < $1.total } }
     let all = summaries.values.compactMap(\.cpuPerStep).reduce(CPUTime(), +)
     if all.total > 0 { cpu["all"] = all }
+    let modelShares = workers.compactMap { NodeID($0.id) }.map(history.modelShares)
     let serverNodes = topology.quorums.serverIDs.map { id in
-      node(id, summaries[id], history, arrived: mean(of: workers.compactMap { $0.arrived?["\(id)"] }))
+      node(id, summaries[id], history, arrived: mean(of: modelShares.compactMap { $0["\(id)"] }))
     }
     let workerNodes = zip(topology.quorums.workerIDs, history.momentumShares).map { id, share in
       var worker = node(id, summaries[id], history, arrived: share?.arrived, selected: share?.used)
@@ -323,7 +329,8 @@ struct SummaryBuilder {
       stepsPerSecond: stepsPerSecond.flatMap { $0.isFinite && $0 >= 0 ? $0 : nil },
       secondsToFirstStep: launchedAt.flatMap { start in firstSteps(of: leading).max().map { $0 - start } },
       accuracy: median(of: servers.compactMap(\.accuracy)),
-      bestAccuracy: median(of: servers.compactMap(\.bestAccuracy)), loss: median(of: servers.compactMap(\.loss)),
+      bestAccuracy: median(of: histories(of: servers).compactMap(\.bestAccuracy)),
+      loss: median(of: servers.compactMap(\.loss)),
       metrics: metrics(of: servers), modelSpread: modelSpread, agreement: agreement,
       stepsWithFewInputs: history.stepsWithFewInputs.ifPositive, waited: waits(of: servers),
       servers: serverNodes.filter(isOwn), workers: workerNodes.filter(isOwn),
@@ -331,7 +338,8 @@ struct SummaryBuilder {
       late: late.isEmpty ? nil : late.map(\.description), recovery: recovery,
       incidents: incidents.isEmpty ? nil : Self.lastOfEachNode(in: incidents),
       messagesSent: sent.mapValues(\.messages),
-      bytesSent: sent.mapValues(\.bytes), modelsPerStep: modelsPerStep(summaries, steps),
+      bytesSent: sent.mapValues(\.bytes),
+      modelsPerStep: modelsPerStep(of: histories(of: summaries.filter { $0.key.role == .server }.values), steps),
       pulled: pulled(workers), messagesDropped: dropped(honest.values),
       memory: roles.compactMapValues(maxMemory),
       cpuSecondsPerStep: cpu, seed: topology.seed, topologyDigest: topology.digestText,
@@ -369,32 +377,10 @@ struct SummaryBuilder {
     return waits.isEmpty ? nil : waits
   }
 
-  /// The nodes' own summaries, completed with the work of earlier processes from `history`.
-  private func nodeSummaries(with history: RunHistory) -> [NodeID: NodeSummary] {
-    var found: [NodeID: NodeSummary] = [:]
-    for node in topology.quorums.nodeIDs {
-      guard var summary = directory.readSummary(of: node, in: topology), let known = history.nodes[node] else {
-        continue
-      }
-      // A resumed process that has found no peers has no step of its own.
-      if summary.firstStep == nil { summary.step = max(summary.step, known.step) }
-      summary.sent = known.processes.totalSent(withLast: summary.sent)
-      let accuracies = known.evaluations.values.values.map(\.accuracy) + [summary.bestAccuracy, known.bestAccuracy]
-      summary.bestAccuracy = accuracies.compactMap(\.self).max()
-      // The node's own count covers the whole run if its last process made the first step.
-      if node.role == .worker, summary.firstStep != 1, case let shares = history.modelShares(of: node), !shares.isEmpty
-      {
-        summary.arrived = shares
-      }
-      found[node] = summary
-    }
-    return found
-  }
-
   private func node(
     _ id: NodeID, _ summary: NodeSummary?, _ history: RunHistory, arrived: Double?, selected: Double? = nil
   ) -> RunSummary.Node {
-    // A killed worker has no summary.
+    // Steps that are repeated after a restart count again.
     let fallbacks = history.nodes[id]?.processes.fallbacks
     // A site's node cannot tell `resume` from a restart, and counts both.
     let periods = history.site == nil ? [] : history.accountReaders[id]?.account.periods ?? []
@@ -404,9 +390,9 @@ struct SummaryBuilder {
       id: "\(id)", honest: topology.isHonest(id), fault: topology.faults[id]?.description,
       step: summary?.step ?? history.step(of: id), restarts: restarts,
       accuracy: summary?.accuracy, loss: summary?.loss, arrived: arrived, selected: selected,
-      forged: summary?.forged, nonfinite: summary?.nonfinite ?? fallbacks?.nonfinite.ifPositive,
-      unusableExamples: summary?.unusableExamples ?? fallbacks?.unusableExamples.ifPositive,
-      resets: summary?.resets ?? fallbacks?.resets.ifPositive, epsilon: history.nodes[id]?.spending.last?.epsilon,
+      forged: summary?.forged, nonfinite: min(fallbacks?.nonfinite ?? 0, topology.training.steps).ifPositive,
+      unusableExamples: fallbacks?.unusableExamples.ifPositive,
+      resets: fallbacks?.resets.ifPositive, epsilon: history.nodes[id]?.spending.last?.epsilon,
       pulled: summary?.pulled,
       rejected: summary?.rejected,
       validation: id.role == .worker ? directory.lastValidation(of: id, in: topology) : nil)
@@ -420,8 +406,8 @@ struct SummaryBuilder {
     return node.step - first
   }
 
-  private func modelsPerStep(_ summaries: [NodeID: NodeSummary], _ steps: Int) -> Double? {
-    let sent = summaries.filter { $0.key.role == .server }.compactMap { $0.value.sent["model"]?.messages }
+  private func modelsPerStep(of servers: [NodeHistory], _ steps: Int) -> Double? {
+    let sent = servers.compactMap { $0.processes.sent["model"]?.messages }
     return steps > 0 && !sent.isEmpty ? Double(sent.reduce(0, +)) / Double(steps) : nil
   }
 

@@ -54,7 +54,7 @@ extension FuzzTarget {
   private static func check(_ evaluation: Evaluation) throws {
     let server = NodeID.server(0)
     var summary = NodeSummary(
-      id: "\(server)", outcome: .interrupted, step: 1, startedAt: 0, sent: [:], dropped: [:], usage: [],
+      id: "\(server)", outcome: .interrupted, step: 1, startedAt: 0, dropped: [:], usage: [],
       seed: SampleRun.topology.seed, topologyDigest: SampleRun.topology.digestText, version: Version.current)
     summary.take(evaluation, step: 1)
     let objection = summary.objection(of: server, in: SampleRun.topology)
