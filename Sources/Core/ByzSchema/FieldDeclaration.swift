@@ -174,6 +174,14 @@ extension Array {
     compactMap { field in field.yaml(owner).map { "\(field.key):\($0.isEmpty || $0.hasPrefix("\n") ? "" : " ")\($0)" } }
   }
 
+  /// By key, the values that are numbers or words.
+  package func scalars<Owner>(of owner: Owner) -> [String: JSONValue] where Element == FieldDeclaration<Owner> {
+    reduce(into: [:]) { values, field in
+      guard let text = field.yaml(owner), text != "null", !text.contains(where: "{[\"".contains) else { return }
+      values[field.key] = JSONValue(yaml: text)
+    }
+  }
+
   /// The keys of the fields in which `owner` differs from `defaultValue`.
   package func changes<Owner>(in owner: Owner, from defaultValue: Owner) -> [String]
   where Element == FieldDeclaration<Owner> {
@@ -194,8 +202,9 @@ extension Array {
 }
 
 extension JSONValue {
-  /// Parses a number or null in YAML's flow style; any other value is a string.
+  /// Parses a number, a flag or null in YAML's flow style; any other value is a string.
   init(yaml: String) {
-    self = yaml == "null" ? .null : Int(yaml).map { .integer($0) } ?? Double(yaml).map { .number($0) } ?? .text(yaml)
+    let number: JSONValue? = Int(yaml).map { .integer($0) } ?? Field.decimal(yaml).map { .number($0) }
+    self = yaml == "null" ? .null : number ?? Bool(yaml).map { .bool($0) } ?? .text(yaml)
   }
 }

@@ -46,6 +46,23 @@ extension JSONValue: ExpressibleByArrayLiteral, ExpressibleByDictionaryLiteral {
   }
 }
 
+extension JSONValue: Encodable {
+  /// Members lose their order.
+  package func encode(to encoder: any Encoder) throws {
+    let value: any Encodable =
+      switch self {
+      case .null: Int?.none
+      case .bool(let value): value
+      case .integer(let number): number
+      case .number(let number): number
+      case .text(let text): text
+      case .list(let items): items
+      case .object(let members): Dictionary(members.map { ($0.name, $0.value) }) { $1 }
+      }
+    try value.encode(to: encoder)
+  }
+}
+
 extension JSONValue: CustomStringConvertible {
   package var description: String { text(behind: "") }
 

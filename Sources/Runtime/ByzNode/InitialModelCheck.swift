@@ -22,7 +22,7 @@ struct InitialModelCheck {
   /// - Parameter step: the worker's step when the model of step 0 has arrived.
   mutating func check(_ model: Vector, of server: NodeID, at step: Int, using gradients: Gradients) {
     // An app would need a second process to tell its initial model, so it compares that itself.
-    if topology.isFlowerApp, topology.initialModel == nil { return }
+    if topology.model.hasOwnRounds, topology.initialModel == nil { return }
     if topology.initialModel != nil {
       compareWithFirst(model, of: server)
     } else if step == 0, topology.model.isUserDefined, gradients.canTellInitialModel {

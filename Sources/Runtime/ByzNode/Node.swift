@@ -126,7 +126,7 @@ package final class Node {
     record = try NodeRecord(
       of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger, usesThread: true)
     privateStart = resumption.privateStart(after: record.earlierProcesses)
-    let hasProgram = id.role == .worker && topology.model.python != nil
+    let hasProgram = id.role == .worker && topology.model.hasProcess
     programState = try hasProgram ? directory.makeProgramState(of: id, isKept: resumption != .none) : nil
     output = try directory.makeOutput(of: id, in: topology)
     if resumption == .none, let previous = directory.archiveCheckpoints(of: id) {
@@ -160,7 +160,7 @@ package final class Node {
       record.watchModel(from: initial)
     }
     // A server needs an app only for its initial model.
-    if id.role == .server, topology.isFlowerApp { topology.model.release() }
+    if id.role == .server, topology.model.hasOwnRounds { topology.model.release() }
   }
 
   static func checkpoints(

@@ -125,7 +125,7 @@ final class Watchdog {
       startGrace: .milliseconds(topology.settings.startGraceMilliseconds))
     if isStalled { health.noteStall(at: step) }
     if let workSeconds, .seconds(2 * workSeconds) > time {
-      let subject = topology.model.python == nil ? "this worker" : "the program of \(id)"
+      let subject = !topology.model.hasProcess ? "this worker" : "the program of \(id)"
       return log.logger.notice("still at step \(step): \(subject) has computed for \(Int(workSeconds)) s")
     }
     let message = topology.stallMessage(

@@ -173,7 +173,7 @@ package final class SimulatedRun {
     // Validations are recorded where they are computed, and records belong to this thread.
     if let network = topology.model as? NeuralNetwork, network.validation > 0 { return 0 }
     let isLarge = topology.model.dimension * topology.training.batch >= 100_000
-    return isLarge && topology.model.python == nil ? HostLimits.current.processors : 0
+    return isLarge && !topology.model.hasProcess ? HostLimits.current.processors : 0
   }
 
   private func nodeOutcome(of node: NodeID) -> NodeOutcome.State {

@@ -130,7 +130,7 @@ package struct ProgramFiles {
   /// - Throws: unless the files include all that the topology names for `code`.
   func checkNamedFiles(of code: [CodeFile], in topology: Topology) throws(Failure) {
     var named = code.flatMap { file in file.source.mainNames.map { (field: file.field, name: $0) } }
-    if let examples = topology.training.publicExamples?.path, topology.model.python?.source.directory == directory {
+    if let examples = topology.training.publicExamples?.path, topology.model.code?.directory == directory {
       named.append((field: "training.public_examples", name: examples))
     }
     for (field, name) in named where !files.contains(where: { "/\($0.name)".isWithin(absolutePath(name, in: "/")) }) {
@@ -145,7 +145,7 @@ package struct ProgramFiles {
   private static func checkNoData(of topology: Topology, in directory: String) throws(Failure) {
     for data in topology.dataPaths where realPath(data).isWithin(realPath(directory)) {
       // That is the default of an app, and says that it has no data directory.
-      if topology.isFlowerApp, data == directory { continue }
+      if topology.model.hasOwnRounds, data == directory { continue }
       throw Failure(
         description: "the data directory \(data.sanitized) would be copied with the code in \(directory.sanitized); "
           + "give each a directory of its own, and name that of the data in data.path")

@@ -23,11 +23,11 @@ package enum ScriptLength {
     guard topology.model.loop.mayEndEarly, let model = topology.model(of: worker).python else { return nil }
     let localSteps = topology.training.localSteps
     let wanted =
-      model.isFlowerApp ? "the app's number of rounds" : "the value of training.steps that equals the script alone"
+      model.hasOwnRounds ? "the app's number of rounds" : "the value of training.steps that equals the script alone"
     func unknown(_ reason: String) -> Self { .unknown("\(wanted) is unknown: \(reason)") }
     do {
       let (steps, warnings) = try model.stepsAlone(of: worker.index, in: WorkloadRun(of: worker, in: topology))
-      if model.isFlowerApp {
+      if model.hasOwnRounds {
         Display.newLines(forWarnings: warnings).forEach(note)
         self = steps.map(Self.rounds) ?? .ownLoop
       } else {
@@ -36,8 +36,8 @@ package enum ScriptLength {
           ?? unknown("the script does not say how many epochs it has, or its data have no length")
       }
     } catch {
-      if model.isFlowerApp, ExitStatus.ofNode(after: error) == ExitStatus.unrecoverable { throw error }
-      let attempt = model.isFlowerApp ? "its dry run" : "its first step"
+      if model.hasOwnRounds, ExitStatus.ofNode(after: error) == ExitStatus.unrecoverable { throw error }
+      let attempt = model.hasOwnRounds ? "its dry run" : "its first step"
       self = unknown("\(attempt) failed here: \("\(error)".sanitized)")
     }
   }
@@ -72,7 +72,7 @@ extension Topology {
   /// - Parameter note: gets lines for the user.
   /// - Throws: if the app does what no run can do.
   package func afterDryRun(noting note: (String) -> Void) throws -> Topology {
-    guard isFlowerApp, let length = try ScriptLength(in: self, noting: note) else { return self }
+    guard model.hasOwnRounds, let length = try ScriptLength(in: self, noting: note) else { return self }
     guard let rounds = length.steps else {
       guard knowsSteps else { throw TopologyError(problems: ["training.steps: missing, and \(length.sentence)"]) }
       if case .unknown = length { note("warning: \(length.sentence)") }

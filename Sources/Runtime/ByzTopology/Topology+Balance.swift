@@ -28,11 +28,8 @@ extension Topology {
     }
   }
 
-  /// How the workers divide a data set.
-  package var partition: DataPartition { model.python?.partition ?? (model as? NeuralNetwork)?.partition ?? .equal }
-
   /// For an app, that is known before it has described itself.
-  private var drawsOwnBatches: Bool { isFlowerApp || model.loop.drawsOwnBatches }
+  private var drawsOwnBatches: Bool { model.hasOwnRounds || model.loop.drawsOwnBatches }
 
   private var balanceObstacle: String? {
     if model is AnalyticProblem { return "needs examples with classes, and model.analytic has none; leave it out" }
@@ -45,7 +42,8 @@ extension Topology {
     }
     let isLeftToScript = training.balance == .adjusted && training.publicExamples == nil
     guard drawsOwnBatches, !isLeftToScript else { return nil }
-    return "\(isFlowerApp ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, and let "
+    return
+      "\(model.hasOwnRounds ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, and let "
       + (training.publicExamples == nil ? "it " : "it add them to its data and ")
       + "adjust its labels, as \(Self.nonIIDDataGuide) shows"
   }
@@ -57,7 +55,7 @@ extension Topology {
     switch examples {
     case .file:
       return classes == nil ? nil : "a built-in network draws them from its training set; give a number, such as 100"
-    case .drawn where partition.kind == .own:
+    case .drawn where model.partition.kind == .own:
       return "a number needs one training set for all workers, and with data.partition: own each has another; name a "
         + "file that public= of byzsgd.train reads, as \(Self.nonIIDDataGuide) shows"
     case .drawn(let count):

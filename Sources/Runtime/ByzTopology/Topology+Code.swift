@@ -27,7 +27,7 @@ package struct CodeFile: Hashable, Sendable {
 extension Topology {
   /// The field that names the user's program.
   package var programField: String {
-    model is SwiftModel ? "model.swift" : "model.\(model.python?.source.key ?? "python")"
+    model is SwiftModel ? "model.swift" : "model.\(model.code?.key ?? "python")"
   }
 
   /// The Python files that `nodes` execute, each once.
@@ -36,7 +36,7 @@ extension Topology {
   package func code(of nodes: [NodeID]? = nil) -> [CodeFile] {
     let nodes = nodes ?? quorums.nodeIDs
     if nodes.isEmpty { return [] }
-    var files = model.python.map { [CodeFile(field: programField, source: $0.source)] } ?? []
+    var files = model.code.map { [CodeFile(field: programField, source: $0)] } ?? []
     func add(_ specification: Specification, _ field: String) {
       guard let function = CustomFunction(specification), function.isInFile else { return }
       files.append(CodeFile(field: field, source: .file(function.location)))
@@ -54,19 +54,16 @@ extension Topology {
   ///
   /// The data directory moves along if it is that of the program, as it is by default.
   package func movingCode(beneath root: String) -> Topology {
-    var moved = movingCode { root + $0.path }
-    if var copy = moved.model.python, copy.dataPath == model.python?.source.directory {
-      copy.dataPath = copy.source.directory
-      moved.model = copy
-    }
-    return moved
+    let moved = movingCode { root + $0.path }
+    guard let directory = moved.model.code?.directory, commonDataPath == model.code?.directory else { return moved }
+    return moved.readingData(in: directory)
   }
 
   /// The same run with each Python file or app at the path that `destination` returns.
   package func movingCode(_ destination: (ProgramSource) -> String) -> Topology {
     with { topology in
       func relocate(_ path: String) -> String { destination(.file(path)) }
-      if let own = model.python { topology.model = own.running(destination(own.source)) }
+      topology.model = model.changingProgram { $0.running(destination($0.source)) }
       let moved = AggregationSpecification(
         rule: aggregation.rule.movingCode(relocate), preAggregations: aggregation.preAggregations)
       // A valid rule stays valid under another path.
@@ -241,7 +238,7 @@ package struct CodeConsent: Sendable {
     let running = runningFiles(for: topology.code())
     let refused = topology.code(of: nodes).filter { running[$0.path] == nil }
     guard refused.isEmpty else {
-      let isProgramRefused = refused.contains { topology.model.sources.contains($0.path) }
+      let isProgramRefused = refused.contains { $0.path == topology.model.code?.path }
       let arguments = isProgramRefused ? topology.argumentLines(of: nodes) : []
       throw TopologyError(problems: (refused.map(objection) + arguments).map { "\(path): \($0)" })
     }

@@ -4,7 +4,7 @@ import ByzPythonBridge
 
 extension Topology {
   /// In the order of their numbers; empty if the program does not name them.
-  package var classNames: [String] { model.python?.classNames ?? [] }
+  package var classNames: [String] { model.names.classes }
 
   /// Whether each site trains some layers for itself. The servers then cannot measure a complete model.
   package var hasLocalLayers: Bool { model.tensors.contains(where: \.isLocal) }

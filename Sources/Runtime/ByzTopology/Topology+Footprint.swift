@@ -69,7 +69,7 @@ extension Topology {
     var footprint = Footprint()
     for part in Footprint.parts { footprint[keyPath: part] = Double(vectorBytes) * counts[keyPath: part] }
     if role == .worker { footprint.tensors += batchBytes }
-    let runsPython = model.python != nil || (role == .server && CustomFunction(aggregation.rule) != nil)
+    let runsPython = model.hasProcess || (role == .server && CustomFunction(aggregation.rule) != nil)
     footprint.processes = Self.nodeBytes + (runsPython ? Self.pythonBytes : 0)
     return footprint
   }
@@ -150,7 +150,7 @@ extension Topology {
 
   private func countProgram(of role: Role, in counts: inout Footprint) {
     if role == .server, CustomFunction(aggregation.rule) != nil { counts.tensors += Double(quorums.workers.count + 2) }
-    guard model.python != nil else { return }
+    guard model.hasProcess else { return }
     counts.tensors += role == .server ? 1 : 2
     counts.optimizer = role == .worker && model.hasOwnOptimizer ? 2 : 0
     // A program keeps its initial model.

@@ -5,7 +5,7 @@ extension Topology {
   /// What `training.privacy` cannot be combined with, as a sentence; nil if all fits.
   var privacyProblem: String? {
     guard training.privacy != nil else { return nil }
-    guard model.python != nil else {
+    guard model.hasProcess else {
       return
         "needs a PyTorch program, since PyTorch computes the gradients of single examples; "
         + "see topologies/examples/digits/private.yaml"

@@ -11,7 +11,7 @@ extension Topology {
   /// - Parameter node: nil for a process that belongs to no node, such as the one that describes the model.
   package func programOptions(of node: NodeID?) -> ProgramOptions {
     guard let model = model.python else { return ProgramOptions() }
-    let client = isFlowerApp ? flowerClient(of: node) : nil
+    let client = model.hasOwnRounds ? flowerClient(of: node) : nil
     let candidates = [node, client].compactMap { $0.flatMap { nodes[$0]?.program } }
     // The arguments are among the terms, so they must not depend on a host's choices.
     let own = candidates.first { $0.withoutChoicesOfHosts != ProgramOptions() } ?? ProgramOptions()
@@ -40,7 +40,7 @@ extension Topology {
   /// Apps recognise Flower's simulation by these keys, and may then train on demonstration data. So a worker does not
   /// get them if it may have data of its own: in its `data`, in `data.path` on its host, or named in a `node_config`.
   package func getsPartitionKeys(_ worker: NodeID) -> Bool {
-    guard let app = model.python, app.isFlowerApp, let placement = nodes[worker] else { return false }
+    guard let app = model.python, app.hasOwnRounds, let placement = nodes[worker] else { return false }
     // A worker that is started by hand needs no host, but its servers then have addresses that others can reach.
     let spansHosts = nodes.values.contains { $0.address.map(AddressSyntax.isLocal) == false }
     let dataOnHost = placement.resolvedSite != nil || spansHosts ? app.dataPath : nil
@@ -51,7 +51,7 @@ extension Topology {
 
   /// How long the program of `node` may take for a step or an evaluation; nil for no limit.
   func stepLimitMilliseconds(of node: NodeID) -> Int? {
-    nodes[node]?.program.stepLimitMilliseconds ?? model.python?.options.stepLimitMilliseconds
+    nodes[node]?.program.stepLimitMilliseconds ?? model.programOptions.stepLimitMilliseconds
   }
 
   var hasStepLimit: Bool { quorums.workerIDs.contains { stepLimitMilliseconds(of: $0) != nil } }
@@ -64,22 +64,19 @@ extension Topology {
   }
 
   /// The commands of a Flower app's scripts, a line each.
-  var scriptLines: [String] { (model.python?.source.scripts?.yaml ?? []).map { "model.\($0)" } }
-
-  /// Whether the model is that of a Flower app.
-  package var isFlowerApp: Bool { model.python?.isFlowerApp == true }
+  var scriptLines: [String] { (model.code?.scripts?.yaml ?? []).map { "model.\($0)" } }
 
   /// Whether each process of the program has a working directory of its own.
-  package var hasWorkspace: Bool { isFlowerApp || model.python != nil && Confinement.current != nil }
+  package var hasWorkspace: Bool { model.hasOwnRounds || model.hasProcess && Confinement.current != nil }
 
   /// The model as `node` runs it. Nodes without options of their own use the process of `model`.
   package func model(of node: NodeID?) -> any Workload {
-    model.python?.started(with: programOptions(of: node)) ?? model
+    model.changingProgram { $0.started(with: programOptions(of: node)) }
   }
 
   /// A field that states a number of processes; nil if none does.
   private var fieldOfProcesses: String? {
-    if model.python?.options.processes != nil { return "model.processes" }
+    if model.programOptions.processes != nil { return "model.processes" }
     return nodes.filter { $0.value.program.processes != nil }.keys.min().map { "the field processes of \($0)" }
   }
 
@@ -101,7 +98,7 @@ extension Topology {
       return "\(field): only a program that calls byzsgd.join can have several; leave it out"
     }
     guard model.loop.mayEndEarly, !knowsSteps else { return nil }
-    if isFlowerApp {
+    if model.hasOwnRounds {
       return
         "training.steps: missing; write the app's number of rounds, which \(executableName) describe TOPOLOGY prints"
     }
@@ -115,7 +112,7 @@ extension Topology {
   ///
   /// - Parameter nodes: empty for a process that belongs to no node.
   package func argumentLines(of nodes: [NodeID]) -> [String] {
-    let shared = model.python.map { $0.options.allArguments + $0.lastArguments } ?? []
+    let shared = model.commonArguments
     let common = nodes.isEmpty ? programOptions(of: nil).arguments : shared
     let own = nodes.filter { programOptions(of: $0).arguments != shared }
     func text(_ arguments: [String]) -> String {

@@ -10,7 +10,7 @@ extension Topology {
   /// each remaining field is one that sites must agree on.
   package var asProposed: Topology {
     movingProgram(to: "/program").readingData(in: "/data").with {
-      if let model = $0.model.python { $0.model = model.withoutChoicesOfHosts }
+      $0.model = $0.model.changingProgram(\.withoutChoicesOfHosts)
       $0.nodes = nodes.mapValues(\.asProposed)
       $0.initialModel = initialModel.map { _ in "/initial-model" }
       $0.security = .curve

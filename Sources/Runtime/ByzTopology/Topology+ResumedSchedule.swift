@@ -25,7 +25,7 @@ extension Topology {
     lines += ProtocolSettings.fields.yaml(of: settings).map { "quorum.\($0)" }
     lines += ProtocolSettings.checkpointFields.yaml(of: settings).map { "checkpoint.\($0)" }
     // An app gets a robust rule once a worker may be Byzantine.
-    if !(isFlowerApp && rule.isWeighted) { lines.append("training.aggregation: \(aggregation.yaml)") }
+    if !(model.hasOwnRounds && rule.isWeighted) { lines.append("training.aggregation: \(aggregation.yaml)") }
     let free = continuedFields.filter { $0.hasSuffix("=null") }.map { String($0.dropLast("null".count)) }
     let ofProgram = model.loop.mayEndEarly ? ["training.steps="] : []
     return lines.map { $0.replacing(": ", with: "=", maxReplacements: 1) }

@@ -70,7 +70,7 @@ extension Topology {
 
   /// The data directories in which the user's program reads for `own` nodes; none for a built-in model.
   package func programData(of own: [NodeID]) -> [String] {
-    model.python.map { model in Set(own.filter(hasData).map { nodes[$0]?.dataPath ?? model.dataPath }).sorted() } ?? []
+    model.hasProcess ? Set(own.filter(hasData).compactMap { nodes[$0]?.dataPath ?? commonDataPath }).sorted() : []
   }
 
   /// The fields of `own` nodes that the terms do not cover, and the addresses that differ from those of `proposed`.

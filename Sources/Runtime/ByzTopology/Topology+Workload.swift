@@ -63,7 +63,8 @@ extension Topology {
     let problems = faults.sorted { $0.key < $1.key }.flatMap { node, fault in
       fault.parts.filter { $0.poison != nil && loop.drawsOwnBatches }.map {
         "faults.\(node): \($0.name) needs a program that calls byzsgd.train: "
-          + (isFlowerApp ? "only the Flower app knows its examples" : "byzsgd.join leaves the examples to the program")
+          + (model.hasOwnRounds
+            ? "only the Flower app knows its examples" : "byzsgd.join leaves the examples to the program")
       }
     }
     if !problems.isEmpty { throw TopologyError(problems: problems) }

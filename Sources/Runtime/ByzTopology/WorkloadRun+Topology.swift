@@ -24,9 +24,7 @@ extension WorkloadRun {
     validation = ValidationSchedule(
       every: training.evaluateEvery, steps: training.steps + 1, gradientsPerStep: work.calls)
     validation?.extraStep = topology.initialValidationStep
-    balance = training.balance
-    publicExamples = training.publicExamples
-    examplesPerRound = training.examplesPerRound
+    self.training = training
     isWeighted = topology.rule.isWeighted && training.privacy == nil && topology.quorums.workers.count > 1
     usesAllExamples = topology.faults[node]?.usesAllExamples ?? false
     targetedPoison = topology.targetedPoison

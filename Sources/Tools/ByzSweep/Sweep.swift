@@ -101,16 +101,16 @@ package final class Sweep {
   /// Starts each Python program once, so that its errors appear before the first run, and warns about fields that runs
   /// ignore.
   package func checkPrograms() throws {
-    var described: [[String]: Topology] = [:]
+    var described: [String: Topology] = [:]
     var idle: [String: Int] = [:]
     for topology in waiting.map(\.topology) {
-      let sources = topology.model.sources
-      if !sources.isEmpty, described[sources] == nil {
-        let model = try self.sources.applied(to: topology).model(of: nil).described(seed: topology.seed)
+      let path = topology.model.code?.path
+      if let path, described[path] == nil {
+        let model = try sources.applied(to: topology).model(of: nil).described(seed: topology.seed)
         model.release()
-        described[sources] = topology.computing(with: model)
+        described[path] = topology.computing(with: model)
       }
-      let whole = described[sources].map { topology.computing(with: $0.model) } ?? topology
+      let whole = path.flatMap { described[$0] }.map { topology.computing(with: $0.model) } ?? topology
       if let problem = whole.programProblem { throw Failure(description: problem) }
       for sentence in whole.ignoredFields { idle[sentence, default: 0] += 1 }
     }

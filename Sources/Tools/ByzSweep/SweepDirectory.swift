@@ -139,10 +139,7 @@ extension SweepDirectory {
     guard let summary = Self.readSummary(in: made) else { return nil }
     let files = FileManager.default
     // Drops the addresses of sockets and the paths of copies, but keeps the description of the user's program.
-    var model = run.topology.model
-    if let own = model.python, let described = try? made.readTopology().model.python {
-      model = own.described(as: described)
-    }
+    let model = run.topology.model.changingProgram { $0.described(as: (try? made.readTopology().model) ?? $0) }
     try Data(run.topology.computing(with: model).yaml.utf8).write(to: URL(filePath: made.topology))
     if !keepingNodes { try thin(run, in: made) }
     try files.createDirectory(atPath: "\(path)/runs", withIntermediateDirectories: true)

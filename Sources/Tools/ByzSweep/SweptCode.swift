@@ -48,7 +48,7 @@ struct SweptCode {
   func applied(to topology: Topology) -> Topology {
     guard Confinement.current == nil, let root = copies[topology.code()]?.root else { return topology }
     // A script finds its data where they are. Those in the directory of an app are part of the copy.
-    return topology.isFlowerApp ? topology.movingCode(beneath: root) : topology.movingCode { root + $0.path }
+    return topology.model.hasOwnRounds ? topology.movingCode(beneath: root) : topology.movingCode { root + $0.path }
   }
 
   /// Whether a run of `topology` may have sealed other files than its id covers.

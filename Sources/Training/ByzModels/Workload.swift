@@ -36,6 +36,22 @@ package protocol Workload: Hashable, Sendable {
   /// Whether the node or the user's program drives a worker's training loop.
   var loop: TrainingLoop { get }
 
+  /// Whether a user's program computes in a process of its own. It then needs consent, and keeps a state.
+  var hasProcess: Bool { get }
+
+  /// Whether the program brings its own server, as a Flower app does. It then declares its number of rounds, and it
+  /// decides what a worker does in a round. Only workers evaluate, and they do so in each round.
+  var hasOwnRounds: Bool { get }
+
+  /// The columns and classes, as far as they are known.
+  var names: DataNames { get }
+
+  /// The same workload with other names, if it keeps any.
+  func named(_ names: DataNames) -> Self
+
+  /// How the workers divide a data set.
+  var partition: DataPartition { get }
+
   /// Whether the names and shapes of the tensors are known.
   var isDescribed: Bool { get }
 
@@ -114,6 +130,26 @@ extension Workload {
   /// The node by default.
   package var loop: TrainingLoop { .node }
 
+  /// False by default.
+  package var hasProcess: Bool { false }
+
+  /// False by default.
+  package var hasOwnRounds: Bool { false }
+
+  /// None by default.
+  package var names: DataNames { DataNames() }
+
+  /// By default, a workload keeps no names.
+  package func named(_ names: DataNames) -> Self { self }
+
+  /// The same workload with the columns and classes with which `previous` was trained, if it has any.
+  package func keepingNames(of previous: any Workload) -> Self {
+    previous.names == DataNames() ? self : named(previous.names)
+  }
+
+  /// Equal shares by default.
+  package var partition: DataPartition { .equal }
+
   /// True by default.
   package var isDescribed: Bool { true }
 
@@ -161,12 +197,8 @@ package struct WorkloadRun: Sendable {
   package let common: CommonExamples?
   /// When a worker evaluates the global model on its own data; nil for never.
   package var validation: ValidationSchedule?
-  /// How a worker balances classes when it samples examples.
-  package var balance = Balance.none
-  /// The public examples that a worker adds to its own; nil for none.
-  package var publicExamples: PublicExamples?
-  /// See `TrainingParameters.examplesPerRound`.
-  package var examplesPerRound: Int?
+  /// The section `training` of the topology.
+  package var training = TrainingParameters()
   /// Whether the rule needs the worker's weight.
   package var isWeighted = false
   /// Whether the worker gets all examples of its directory, whatever the partition is. Only for attackers.

@@ -38,8 +38,8 @@ struct PythonEvaluator: Evaluator {
     if model.isFlowerApp { return .withoutData }
     let (answer, _): (Answer, Vector) = try model.perform(
       PythonRequest(
-        task: .evaluate, threads: run.threads, batch: run.batch, poison: run.targetedPoison.map(PythonPoison.init),
-        staysAtSite: run.staysAtSite ? true : nil, path: run.dataPath ?? model.dataPath,
+        task: .evaluate, settings: ProgramSettings(of: model, in: run), batch: run.batch,
+        poison: run.targetedPoison.map(PythonPoison.init),
         limitMilliseconds: run.stepLimitMilliseconds),
       seed: run.seed, at: parameters)
     return try answer.evaluation(by: model.program.path)

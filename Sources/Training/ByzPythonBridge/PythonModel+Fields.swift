@@ -91,9 +91,6 @@ extension PythonModel: WorkloadKind, DataWorkload {
     set { description = newValue }
   }
 
-  /// The fields of the section `model` that describe what the program trains. Empty if that is unknown.
-  package var descriptionFields: [String] { description.map { PythonDescription.fields.yaml(of: $0) } ?? [] }
-
   /// What the program trains. The program itself can differ between nodes.
   package var digestInput: [String] {
     (isDescribed ? [] : ["model python"]) + (Self.fields + Self.dataFields).digestLines(of: self)
@@ -133,6 +130,11 @@ extension PythonModel: WorkloadKind, DataWorkload {
     }
     if let problem = description?.problem { model["tensors"].report(problem) }
   }
+}
+
+extension Workload {
+  /// The fields of the section `model` that describe what a program trains. Empty if that is unknown.
+  package var descriptionFields: [String] { python?.description.map { PythonDescription.fields.yaml(of: $0) } ?? [] }
 }
 
 extension PythonDescription {

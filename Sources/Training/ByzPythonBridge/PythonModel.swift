@@ -33,7 +33,7 @@ package struct PythonModel: Hashable, Sendable {
 
   package var source: ProgramSource { program.source }
 
-  package var isFlowerApp: Bool { source.isFlowerApp }
+  var isFlowerApp: Bool { source.isFlowerApp }
 
   /// The same model with its program at `path`.
   package func running(_ path: String) -> PythonModel {
@@ -68,23 +68,14 @@ package struct PythonModel: Hashable, Sendable {
   }
 
   /// The same model with the description of `other`.
-  package func described(as other: PythonModel) -> PythonModel {
+  package func described(as other: any Workload) -> PythonModel {
     var model = self
-    model.description = other.description
+    model.description = other.python?.description ?? description
     return model
   }
 
   /// Whether the program has said that no node can measure a model during a run. Private workers never do.
   package func measuresNothing(isPrivate: Bool) -> Bool { !program.mayTest && (isPrivate || !program.mayValidate) }
-
-  /// The same model with the columns and classes with which `previous` was trained, if it has any.
-  package func keepingNames(of previous: any Workload) -> PythonModel {
-    guard let names = previous.python?.description?.names, names != DataNames() else { return self }
-    return named(names)
-  }
-
-  /// In the order of their numbers; empty if the program does not name them.
-  package var classNames: [String] { description?.names.classes ?? [] }
 
   /// The columns and classes, as far as they are known.
   package var names: DataNames { description?.names ?? DataNames() }
@@ -160,10 +151,19 @@ extension Workload {
   package var python: PythonModel? { self as? PythonModel }
 
   /// Whether a user has written the model, in Python or in Swift. Its code may then have errors, or differ by host.
-  package var isUserDefined: Bool { python != nil || self is SwiftModel }
+  package var isUserDefined: Bool { hasProcess || self is SwiftModel }
 
-  /// The path of the user's program; empty if the workload is built in.
-  package var sources: [String] { python.map { [$0.program.path] } ?? [] }
+  /// Where the user's program is; nil if the workload has none.
+  package var code: ProgramSource? { python?.source }
+
+  /// How the program is started at all nodes.
+  package var programOptions: ProgramOptions { python?.options ?? ProgramOptions() }
+
+  /// The arguments that all nodes get, unless they have their own.
+  package var commonArguments: [String] { programOptions.allArguments + (python?.lastArguments ?? []) }
+
+  /// The same workload after `change`, if it has a program.
+  package func changingProgram(_ change: (PythonModel) -> PythonModel) -> any Workload { python.map(change) ?? self }
 }
 
 extension PythonModel: Workload {
@@ -181,6 +181,10 @@ extension PythonModel: Workload {
 
   /// `script` if the program calls `byzsgd.join`.
   package var loop: TrainingLoop { description?.loop ?? .node }
+
+  package var hasProcess: Bool { true }
+
+  package var hasOwnRounds: Bool { isFlowerApp }
 
   /// True if the topology or the program has described the tensors.
   package var isDescribed: Bool { description != nil }

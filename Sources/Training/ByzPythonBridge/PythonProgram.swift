@@ -1,3 +1,4 @@
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzSchema
@@ -27,6 +28,8 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     let description: PythonDescription
     /// The names that the process has got. They can be too many to send with each request.
     var names: DataNames?
+    /// The settings that it has got, by worker. Those of servers are under nil.
+    var settings: [Int?: ProgramSettings] = [:]
     /// Whether an error has ended the process. The other nodes of a simulation then need a new one.
     var hasFailed = false
   }
@@ -117,7 +120,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
         if request.privacy != nil, !running.process.protects {
           throw PythonError(program: path, problem: "training.privacy needs a program that calls byzsgd.train")
         }
-        if request.balancesClasses == true, !running.process.protects {
+        if request.task != .evaluate, request.settings?.balancesClasses == true, !running.process.protects {
           throw PythonError(
             program: path,
             problem: "training.balance needs a program that calls byzsgd.train, as does training.public_examples; "
@@ -127,6 +130,11 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
         var request = request
         if running.names != description.names { request.names = description.names }
         self.running?.names = description.names
+        if let settings = request.settings,
+          self.running?.settings.updateValue(settings, forKey: request.worker) == settings
+        {
+          request.settings = nil
+        }
         let result: (Answer, Vector) = try ask(request, at: parameters, of: running)
         succeeded.insert(request.task)
         return result

@@ -20,43 +20,25 @@ struct PythonRequest: Encodable {
   }
 
   var task: Task
-  var threads: Int?
-  var worker, workers, batch, step, draw, localSteps: Int?
-  /// The run's batch and local steps, which are larger if the worker has the field `work`.
-  var fullBatch, fullLocalSteps: Int?
-  /// The number of the program's steps in the whole run, including local steps.
-  var steps: Int?
+  /// Those of the node, unless the process has them already.
+  var settings: ProgramSettings?
+  var worker, batch, step, draw, localSteps: Int?
+  /// The run's local steps, which are more if the worker has the field `work`.
+  var fullLocalSteps: Int?
   /// Set if the program has no optimizer, and must take `localSteps` steps itself.
   var descent: Descent?
   /// How to change the examples of a gradient, or the attack whose success an evaluation measures.
   var poison: PythonPoison?
   /// Whether to measure the model on the worker's validation data first.
   var validates: Bool?
-  /// The directory of the worker's state, and whether to write it after this gradient.
-  var state: String?
+  /// Whether to write the worker's state after this gradient.
   var savesState: Bool?
-  /// True if random numbers follow from the seed, and not from a secret of the site.
-  var reproducible: Bool?
   var privacy: PrivateRun?
-  /// True if the worker must draw its classes equally often.
-  var balancesClasses: Bool?
-  /// True if the program should count its classes, so that they can be adjusted.
-  var countsClasses: Bool?
   /// The numbers of a `LabelAdjustment`, if there is one.
   var classWeights: [Double]?
   var logitOffsets: [Float]?
-  /// The run's public examples: how many to draw, or the absolute path of their file.
-  var publicCount: Int?
-  var publicPath: String?
-  /// For equal work: the number of examples within which a Flower app repeats its training, and how often at most.
-  var examplesPerRound, maxTrainCalls: Int?
-  /// True if the work serves only a site's evaluation. A script must then not replace the files of the federated run.
-  var staysAtSite: Bool?
-  /// The node's data directory, or the file or directory of a model.
-  var path: String?
-  /// How to divide a common data set, with the parameter of that method.
-  var partition: String?
-  var partitionValue: Double?
+  /// The directory of a worker's state, and the file or directory of a model.
+  var state, path: String?
   /// The time after which the node kills the program, unless it has answered.
   var limitMilliseconds: Int?
   /// Where the model and the result are.

@@ -48,6 +48,7 @@ final class PythonWorker {
   let index: Int
   private(set) var run: WorkloadRun
   let labels: LabelAdjuster?
+  private let settings: ProgramSettings
   private var validation: ValidationSchedule?
   /// The resets of the optimizer that the program has reported, and the process that did.
   private var reported = (resets: 0, start: 0)
@@ -67,30 +68,20 @@ final class PythonWorker {
     self.index = index
     self.run = run
     validation = run.validation
-    labels = LabelAdjuster(run.balance, hasPublicExamples: run.publicExamples != nil)
+    settings = ProgramSettings(of: model, in: run)
+    labels = LabelAdjuster(run.training.balance, hasPublicExamples: run.training.publicExamples != nil)
   }
 
   /// Makes the request for a gradient. If it includes a validation, that is no longer due.
   func makeRequest(step: Int, draw: Int = 0, poison: Poison? = nil, work: WorkSize? = nil) -> PythonRequest {
     PythonRequest(
-      task: .gradient, threads: run.threads, worker: index, workers: run.workers, batch: work?.batch ?? run.batch,
-      step: step, draw: draw, localSteps: work?.localSteps ?? run.localSteps, fullBatch: run.batch,
-      fullLocalSteps: run.localSteps,
-      steps: run.steps * run.localSteps, poison: poison.map(PythonPoison.init),
+      task: .gradient, settings: settings, worker: index, batch: work?.batch ?? run.batch, step: step, draw: draw,
+      localSteps: work?.localSteps ?? run.localSteps, fullLocalSteps: run.localSteps,
+      poison: poison.map(PythonPoison.init),
       validates: draw == 0 && validation?.isDue(before: step) == true,
-      state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
-      reproducible: run.isReproducible ? true : nil, privacy: run.privacy,
-      balancesClasses: run.balance == .classes || run.publicExamples != nil ? true : nil,
-      countsClasses: labels == nil ? nil : true, classWeights: labels?.adjustment?.weights,
-      logitOffsets: labels?.adjustment?.offsets, publicCount: run.publicExamples?.count,
-      publicPath: run.publicExamples?.path.map {
-        Confinement.location(of: "\(parentDirectory(of: model.program.path))/\($0)")
-      },
-      examplesPerRound: run.examplesPerRound,
-      maxTrainCalls: run.examplesPerRound == nil ? nil : TrainingParameters.maxTrainCalls,
-      staysAtSite: run.staysAtSite ? true : nil,
-      path: run.dataPath ?? model.dataPath, partition: (run.usesAllExamples ? .own : model.partition.kind).rawValue,
-      partitionValue: model.partition.value, limitMilliseconds: run.stepLimitMilliseconds)
+      savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 }, privacy: run.privacy,
+      classWeights: labels?.adjustment?.weights, logitOffsets: labels?.adjustment?.offsets,
+      limitMilliseconds: run.stepLimitMilliseconds)
   }
 
   func perform(_ request: PythonRequest, at parameters: Vector) throws -> Reply {

@@ -1,3 +1,4 @@
+import ByzMetrics
 import ByzModels
 import ByzNumerics
 import ByzProtocol
@@ -54,8 +55,9 @@ import Testing
       let accuracy = [0.9, 0.7, 0.8, 0, 0.1][index]
       try JSON.write(
         summary(
-          of: id, step: 11, first: 101 + Double(index), last: 111 + 2 * Double(index), accuracy: accuracy,
-          selected: ["worker-0": 0.5 + Double(index) / 8]), to: directory.summary(of: id))
+          of: id, step: 11, first: 101 + Double(index), last: 111 + 2 * Double(index), accuracy: accuracy),
+        to: directory.summary(of: id))
+      try MetricsLog(path: directory.metrics(of: id)).write(.sent(["model": .init(messages: 2, bytes: 10)]))
       if index < 3 {
         let parameters = Vector([4, shift[index]] + [Float](repeating: 0, count: 7848))
         try Safetensors.write(
@@ -382,7 +384,7 @@ import Testing
   /// JSON has no infinity, which would make writing the summary fail.
   @Test(arguments: [(0.0, 1e-308), (5.0, 5.0)]) func ratesAreFinite(first: Double, last: Double) throws {
     try directory.makeDirectory(of: .server(0))
-    let summary = summary(of: .server(0), step: 11, first: first, last: last, accuracy: 0.5, selected: nil)
+    let summary = summary(of: .server(0), step: 11, first: first, last: last, accuracy: 0.5)
     try JSON.write(summary, to: directory.summary(of: .server(0)))
     let run = build(try topology(), in: directory, launchedAt: 0)
     #expect(run.steps == 11 && run.stepsPerSecond == nil)
@@ -390,7 +392,7 @@ import Testing
   }
 
   @Test func lastStepsBeforeTheFirstAreInvalid() throws {
-    let summary = summary(of: .server(0), step: 11, first: 2, last: 1, accuracy: 0.5, selected: nil)
+    let summary = summary(of: .server(0), step: 11, first: 2, last: 1, accuracy: 0.5)
     #expect(summary.objection(of: .server(0), in: try topology()) == "its last step before its first")
   }
 
@@ -399,7 +401,7 @@ import Testing
     ("192.0.2.7", true), ("2001:db8::7", true), ("fe80::1%eth0", true), ("unknown", true), ("worker-3", true),
     ("worker-4", false), ("192.0.2", false), ("192.0.2.7\u{1B}", false), ("", false), ("%x", false),
   ]) func unknownPeersAreListedByAddress(peer: String, isGood: Bool) throws {
-    var summary = summary(of: .server(0), step: 11, first: 1, last: 2, accuracy: 0.5, selected: nil)
+    var summary = summary(of: .server(0), step: 11, first: 1, last: 2, accuracy: 0.5)
     summary.dropped = [peer: ["handshake": 3]]
     #expect((summary.objection(of: .server(0), in: try topology()) == nil) == isGood)
   }

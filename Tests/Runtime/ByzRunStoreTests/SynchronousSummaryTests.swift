@@ -76,8 +76,9 @@ import Testing
       (0..<4).flatMap { [Report.forged(step: $0, samples: 1, areOverheard: true), .nonFinite(step: $0)] } + reports
     let once = try summary(.worker(6), in: topology, all)
     let twice = try summary(.worker(6), in: topology, all + all)
-    #expect(once.forged?.overheard == 4 && once.nonfinite == 4)
-    #expect(twice.forged?.overheard == 4 && twice.nonfinite == 4)
+    #expect(once.forged?.overheard == 4)
+    #expect(twice.forged?.overheard == 4)
+    #expect(try directory.summarize(topology).workers[6].nonfinite == 4)
     #expect(twice.pulled == once.pulled && twice.rejected == once.rejected)
     #expect(twice.objection(of: .worker(6), in: topology) == nil)
   }
@@ -122,16 +123,16 @@ import Testing
       looks += 1
       return CPUTime()
     }
-    // A rejected model completes no step, has no time, and does not count as arrived.
+    // A rejected model completes no step, and has no time.
     #expect(record.step == 0 && looks == 0)
     let before = try record.finish(.interrupted, reason: nil, traffic: TrafficCounters())
-    #expect(before.step == 0 && before.firstStepAt == nil && before.lastStepAt == nil && before.arrived == nil)
+    #expect(before.step == 0 && before.firstStepAt == nil && before.lastStepAt == nil)
     #expect(before.rejected == ["server-1": ["absent": rejections(1)]])
     record.note(estimate(0, .median))
     record.note(.rejected(step: 3, server: .server(1), .absent))
     #expect(record.step == 1)
     let after = try record.finish(.interrupted, reason: nil, traffic: TrafficCounters())
-    #expect(after.step == 1 && after.firstStepAt != nil && after.arrived?["server-0"] == 1)
+    #expect(after.step == 1 && after.firstStepAt != nil)
     #expect(after.rejected == ["server-1": ["absent": rejections(2)]])
   }
 

@@ -18,8 +18,8 @@ import Testing
     let network = NeuralNetwork(
       .logistic, on: .mnist, in: "\(Repository.root)/Datasets/mnist", sharing: DataPartition(.classes, 1))
     var run = WorkloadRun(seed: 1, workers: 10, batch: 500, common: common)
-    run.balance = .classes
-    run.publicExamples = publicCount.map { .drawn(count: $0) }
+    run.training.balance = .classes
+    run.training.publicExamples = publicCount.map { .drawn(count: $0) }
     let zeros = Vector(repeating: 0, count: network.dimension)
     return try network.gradientSource(of: 3, in: run).gradient(at: zeros, step: 0, draw: 0)
   }

@@ -82,6 +82,8 @@ class Bridge:
         self._vectors: dict[int | None, Vector] = {}
         # Those of the run; None until the node has sent them.
         self.names: Names | None = None
+        # By worker. Those of servers are under None.
+        self._settings: dict[int | None, dict[str, Any]] = {}
         self._workers_with_share: set[int] = set()
         self._owes_answer = False
         # What `byzsgd.join` returned.
@@ -200,6 +202,10 @@ class Bridge:
         del description
         while True:
             message = self.receive()
+            if "settings" in message:
+                self._settings[message.get("worker")] = message["settings"]
+            if message["task"] in ("survey", "gradient", "finish", "evaluate"):
+                message = {**self._settings.get(message.get("worker"), {}), **message}
             if "scratch" in message:
                 self.initial.move_to(message["scratch"])
             if "names" in message:

@@ -1,6 +1,7 @@
 """What a node and its program say to each other. Documentation/internals/program-protocol.md has the protocol.
 
-A field of a request gets its value from the JSON key of the same name, so a new field needs only its line here.
+A field of a request gets its value from the key of the same name in the message, or in the node's settings. These
+include the topology's section `training`. So a new field needs only its line here.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ package struct ClassNames {
 
   package init(in topology: Topology? = nil) {
     names = topology?.classNames ?? []
-    targets = topology?.model.python?.names.columns.dropFirst().last ?? []
+    targets = topology?.model.names.columns.dropFirst().last ?? []
   }
 
   /// For example `label 'edema'`, or `label 1` if the program does not name its `count` labels.

@@ -49,7 +49,7 @@ package struct RoundResults: Sendable {
   /// Reads nothing yet. Other runs than those of an app have no such results.
   package init(of topology: Topology, in directory: RunDirectory) {
     steps = topology.training.steps
-    let nodes = topology.isFlowerApp ? directory.ownNodes(in: topology) : []
+    let nodes = topology.model.hasOwnRounds ? directory.ownNodes(in: topology) : []
     readers = nodes.filter { $0.role == .worker && topology.isHonest($0) }.map {
       TailReader(
         path: directory.validation(of: $0), beneath: directory.root, atMost: NodeFile.validation.limit(in: topology))

@@ -53,7 +53,7 @@ package final class BestModels: Sendable {
       ? directory.costs(of: node, in: topology) : directory.notedCosts(in: file, of: node, in: topology)
     entries = Mutex(steps.map { Entry(step: $0, cost: costs[$0] ?? .infinity) })
     lastOutdatedStep = Mutex(directory.lastOutdatedStep(of: node, in: topology))
-    let isRepeatable = node.role == .worker && !topology.hasLocalLayers && !topology.isFlowerApp
+    let isRepeatable = node.role == .worker && !topology.hasLocalLayers && !topology.model.hasOwnRounds
     previousValidation = isRepeatable ? directory.lastValidation(of: node, in: topology) : nil
   }
 

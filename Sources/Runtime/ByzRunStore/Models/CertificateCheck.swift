@@ -1,3 +1,4 @@
+import ByzModels
 import ByzProtocol
 import ByzPythonBridge
 import ByzSystem

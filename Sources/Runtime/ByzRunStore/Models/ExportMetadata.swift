@@ -1,3 +1,4 @@
+import ByzModels
 import ByzPythonBridge
 import ByzSystem
 import ByzText

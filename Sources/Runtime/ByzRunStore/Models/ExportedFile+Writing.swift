@@ -39,7 +39,7 @@ extension ExportedFile {
     let shapes = topology.model.tensors
     let all = Safetensors.TensorGroup(vector: parameters, tensors: shapes).contents
     let common = zip(all, shapes).filter { !$1.isPlaceholder }.map(\.0)
-    let names = topology.model.python?.names ?? DataNames()
+    let names = topology.model.names
     var metadata: [ExactText: String] = [
       ExportMetadata.versionKey: ExportMetadata.version, "seed": "\(topology.seed)",
       "common": StrictJSON.texts(common.map(\.name).sorted().map(\.text)).written,

@@ -81,7 +81,7 @@ package struct ExportedFile {
     if let name = metadata.common.union(metadata.frozen.keys).subtracting(known).min() {
       throw file.malformed("it has a tensor \(name), which the model lacks")
     }
-    if let difference = model.python?.names.difference(fromFile: names) { throw file.malformed(difference) }
+    if let difference = model.names.difference(fromFile: names) { throw file.malformed(difference) }
   }
 
   /// Checks that a measurement of `parameters(of:)` also holds for a user who loads the whole file into this model.

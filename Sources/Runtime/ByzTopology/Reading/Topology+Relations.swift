@@ -39,7 +39,9 @@ extension Topology {
 
   private mutating func completeDefaults(omittedIn root: Field) {
     let section = root["training"]
-    if isFlowerApp, section["aggregation"].value == nil, quorums.workers.byzantine == 0 { rule = FederatedAveraging() }
+    if model.hasOwnRounds, section["aggregation"].value == nil, quorums.workers.byzantine == 0 {
+      rule = FederatedAveraging()
+    }
     leftToProgram = Set(ProgramDefault.allCases).filter { root.value?.holds($0.path[...]) != true }
     let hasShortForm = section["momentum"].value.map { $0.entries == nil } ?? false
     if hasShortForm { leftToProgram.remove(.momentumCoefficient) }
@@ -77,11 +79,12 @@ extension Topology {
       if commonDataPath == nil, item["data"].value?.text != NodePlacement.noData {
         item.refuse(["data"], Workloads.needsNoData)
       }
-      let unused = isFlowerApp ? ["processes"] : model.python == nil ? ["arguments", "processes", "step_limit_ms"] : []
-      if !isFlowerApp { item.refuse([FlowerSettings.nodeKey], "applies only to a model with 'flower'") }
+      let unused =
+        model.hasOwnRounds ? ["processes"] : !model.hasProcess ? ["arguments", "processes", "step_limit_ms"] : []
+      if !model.hasOwnRounds { item.refuse([FlowerSettings.nodeKey], "applies only to a model with 'flower'") }
       item.refuse(unused, "applies only to a model with 'python'")
     }
-    guard isFlowerApp else {
+    guard model.hasOwnRounds else {
       return section.refuse(
         ["examples_per_round"],
         "applies only to a Flower app; all other workers take training.local_steps steps, whatever their size")

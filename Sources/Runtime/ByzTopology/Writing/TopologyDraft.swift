@@ -104,9 +104,9 @@ extension TopologyDraft {
   ///
   /// - Parameter described: the model that the program has described.
   /// - Throws: if the section `model` is written in a way that permits no insertion.
-  package func inserting(_ described: PythonModel) throws(TopologyError) -> String {
+  package func inserting(_ described: any Workload) throws(TopologyError) -> String {
     // The program may have run from another path, or with other arguments.
-    let described = topology.model.python?.described(as: described) ?? described
+    let described = topology.model.changingProgram { $0.described(as: described) }
     let result = try topology.isDescribed ? replacing(with: described) : inserted(described)
     let read = try? TopologyDraft(yaml: result, file: path).topology
     var expected = topology.computing(with: described)
@@ -120,8 +120,8 @@ extension TopologyDraft {
     return result
   }
 
-  private func replacing(with described: PythonModel) -> String {
-    let previous = topology.model.python?.descriptionFields ?? []
+  private func replacing(with described: any Workload) -> String {
+    let previous = topology.model.descriptionFields
     guard previous.count > 1, let first = text.range(of: previous[0]),
       let second = text.range(of: previous[1], range: first.upperBound..<text.endIndex)
     else { return text }
@@ -131,10 +131,11 @@ extension TopologyDraft {
       previous.joined(separator: separator), with: described.descriptionFields.joined(separator: separator))
   }
 
-  private func inserted(_ described: PythonModel) throws(TopologyError) -> String {
+  private func inserted(_ described: any Workload) throws(TopologyError) -> String {
     let lines = ScalarLines(text)
     guard let model = try Node.root(of: text, in: path)?.field("model")?.value,
-      let insertion = lines.insertion(of: described.descriptionFields, behind: described.source.key, in: model)
+      let insertion = lines.insertion(
+        of: described.descriptionFields, behind: described.code?.key ?? "python", in: model)
     else { throw descriptionRefusal }
     return lines.inserting([insertion])
   }

@@ -87,8 +87,8 @@ struct RunLaunch {
     if site == nil, topology.areVectorsSigned {
       topology.runID = "run-\(String(UInt64.random(in: .min ... .max), radix: 36))"
     }
-    if let previous, site == nil, let model = topology.model.python {
-      topology = topology.computing(with: model.keepingNames(of: previous.topology.model))
+    if let previous, site == nil {
+      topology = topology.computing(with: topology.model.keepingNames(of: previous.topology.model))
     }
     if let previous { try checkChanges(from: previous, to: topology) }
     try checkMetricsPorts(of: topology)

@@ -26,12 +26,13 @@ struct ChosenModel {
     -> PythonModel
   {
     let isNamed = path != nil
-    let request = "name the \(topology.isFlowerApp ? "directory of the Flower app" : "Python program") of this model"
-    let path = try unwrap(path ?? (site == nil ? nil : topology.model.python?.source.path), request)
+    let request =
+      "name the \(topology.model.hasOwnRounds ? "directory of the Flower app" : "Python program") of this model"
+    let path = try unwrap(path ?? (site == nil ? nil : topology.model.code?.path), request)
     let own = try unwrap(topology.model.python, "\(path): the model of this run is not a Python model")
     let program = ProgramSource(named: RunDirectory.absolute(path))
-    let wanted = own.isFlowerApp ? "the directory of its Flower app" : "the file of its Python program"
-    try require(program.isFlowerApp == own.isFlowerApp, "\(path): this run needs \(wanted)")
+    let wanted = own.hasOwnRounds ? "the directory of its Flower app" : "the file of its Python program"
+    try require(program.key == own.source.key, "\(path): this run needs \(wanted)")
     announceArguments(of: [topology]) { trustedNodes ?? [$0.quorums.workerIDs[0]] }
     // Only the program runs, but a site's terms also cover a Python rule beside it.
     let named = topology.with { $0.faults = [:] }.movingCode {

@@ -122,7 +122,7 @@ extension CodeConsent {
       let needsDryRun = servesAll && !(running.isDescribed && running.knowsSteps)
       return try (needsDryRun ? known.afterDryRun(noting: note) : known).described(by: described)
     }
-    if whole.isFlowerApp, whole.quorums.workers.count > 1 {
+    if whole.model.hasOwnRounds, whole.quorums.workers.count > 1 {
       let weights = whole.rule.isWeighted ? "" : ", and the rule ignores the workers' numbers of examples"
       note("note: the app's history, and any schedule that follows from it, has only its site's metrics\(weights)")
     }
@@ -135,7 +135,7 @@ extension CodeConsent {
     // A survey can reorder names, and so change what sites have compared.
     let warnsOfNoise = whole.training.privacy != nil && Confinement.current == nil
     let named = try servesAll && (!running.isDescribed || warnsOfNoise) ? survey(whole) : whole
-    if let own = named.model.python?.names, InitialModel(of: named).names()?.isComparable(with: own) == false {
+    if named.model.hasProcess, InitialModel(of: named).names()?.isComparable(with: named.model.names) == false {
       note(
         "warning: initial_model: the file or this run lacks names of columns or classes, so check yourself that both "
           + "have the same order")

@@ -65,11 +65,11 @@ struct CheckCommand: Command {
     let here = topology.namesOtherHosts ? [] : topology.quorums.nodeIDs
     let withCommonData = topology.quorums.nodeIDs.filter { topology.nodes[$0]?.dataPath == nil }
     var problems = Preflight.missingData(
-      for: here.isEmpty && topology.model.python == nil ? withCommonData : here, in: topology)
+      for: here.isEmpty && !topology.model.hasProcess ? withCommonData : here, in: topology)
     problems += Preflight.missingCode(for: here, in: topology)
     if here.isEmpty { return problems }
     do {
-      if topology.model.python != nil { try Ledger.admit(topology.training.privacy) }
+      if topology.model.hasProcess { try Ledger.admit(topology.training.privacy) }
       try InitialModel(of: topology).checkFit()
     } catch { problems.append("\(error)") }
     let shortage = topology.isDescribed ? VectorPlacement(topology).problem(running: here, in: "runs") : nil

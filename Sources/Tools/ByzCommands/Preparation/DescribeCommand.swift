@@ -46,7 +46,7 @@ struct DescribeCommand: Command {
       "\(topology): model: there is no program to describe; what this model trains follows from the topology"
         + (running.model is SwiftModel ? " and the executable" : ""))
     let whole = try survey(running.computing(with: model.redescribed(seed: running.seed)))
-    let described = whole.model.python ?? model
+    let described = whole.model
     let text = try checkingUsage { try draft.inserting(described) }
     let length = try checkingUsage { try ScriptLength(in: whole, noting: note) }
     let trained = described.trainedText + (length.map { "\n\($0.sentence)" } ?? "")

@@ -102,7 +102,7 @@ struct TryCommand: Command {
     // With the program, the file also gets the frozen layers.
     let export =
       ([RunDirectory.shown(directory.path), "model.safetensors"]
-      + (topology.isFlowerApp || file == nil ? [] : [program]))
+      + (topology.model.hasOwnRounds || file == nil ? [] : [program]))
       .map(\.shellQuoted)
     var lines = ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
     lines += RoundResults(of: topology, in: directory).updated().lines + summary.fallbackLines

@@ -22,14 +22,14 @@ extension EvaluateCommand {
             "after \(model), name the topology of its run, or its Python program, with --sandbox if others wrote it")
       }
       var topology = try self.topology(at: program, seed: file.seed)
-      if let own = topology.model.python {
-        let names = own.names.completed(by: file.names)
+      if topology.model.hasProcess {
+        let names = topology.model.names.completed(by: file.names)
         if file.names == DataNames() || !file.names.isComparable(with: names) {
           note(
             "note: the file lacks names of columns or classes, so check yourself that yours are in the order of its "
               + "run. If the run knew them, export it again")
         }
-        topology = topology.computing(with: own.named(names))
+        topology = topology.computing(with: topology.model.named(names))
       }
       let parameters = try file.parameters(of: topology)
       try file.checkAllTensors(in: topology)

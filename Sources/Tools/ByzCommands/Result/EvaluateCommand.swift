@@ -135,7 +135,7 @@ struct EvaluateCommand: Command {
 
   private func measure(_ found: ChosenModel) throws -> [ModelMeasurement] {
     var topology = found.topology
-    if topology.model.python != nil || program != nil {
+    if topology.model.hasProcess || program != nil {
       var admission = try choice.admission(for: found, code.sandbox)
       admission.namedPaths = [dataPath].compactMap(\.self)
       let data = programData(in: topology, of: found.trustedNodes)
@@ -160,7 +160,7 @@ struct EvaluateCommand: Command {
     let evaluator = ModelEvaluator(
       parameters: parameters, step: 0, topology: topology, dataPath: dataPath, ownNodes: own, directory: nil)
     let results = try Results(
-      measurements: evaluator.measure(on: kinds(validationFirst: own != nil || topology.model.python != nil)),
+      measurements: evaluator.measure(on: kinds(validationFirst: own != nil || topology.model.hasProcess)),
       hasUntrainedLayers: topology.hasLocalLayers && file.lacksLocalTensors,
       modelHash: file.modelHash(), hashOfAllTensors: file.hashOfAllTensors())
     return try report(results, of: model, in: topology, file.text())

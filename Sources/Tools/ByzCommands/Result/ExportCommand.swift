@@ -68,7 +68,7 @@ struct ExportCommand: Command {
     }
     let model = try choice.model(inRun: run.run)
     try require(
-      program == nil || !model.topology.isFlowerApp,
+      program == nil || !model.topology.model.hasOwnRounds,
       "a Flower app has nothing to add to its arrays; use: "
         + "\(executableName) export \(run.run.shellQuoted) NAME.safetensors"
     )

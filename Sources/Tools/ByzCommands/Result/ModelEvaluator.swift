@@ -81,7 +81,7 @@ struct ModelEvaluator {
     // The previous worker's process has its local layers.
     if worker != workers.first { topology.model.release() }
     var state: String?
-    if topology.model.python != nil, let directory {
+    if topology.model.hasProcess, let directory {
       try directory.makeDirectory(of: worker)
       state = try directory.makeProgramState(of: worker, isKept: true)
     }

@@ -88,8 +88,7 @@ struct ProposeCommand: Command {
     try Admission(topology, code.sandbox).confine(
       permitted, for: nodes, reading: permitted.programData(of: nodes).filter(isDirectory))
     let described = try consent.prepare(topology, running: { _ in [] }, { read })
-    guard let previous, let model = described.model.python else { return described }
-    return described.computing(with: model.keepingNames(of: previous.model))
+    return previous.map { described.computing(with: described.model.keepingNames(of: $0.model)) } ?? described
   }
 
   private func nextStep(for proposal: Proposal) -> String {

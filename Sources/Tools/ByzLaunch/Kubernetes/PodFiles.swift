@@ -101,7 +101,7 @@ extension Topology {
       placement.site = placement.resolvedSite
       placement.host = KubernetesNames(run: name).name(of: node)
       placement.bind = placement.port.map { "tcp://*:\($0)" }
-      placement.dataPath = try dataPath(inPodOf: node, settings, program: topology.model.sources.first)
+      placement.dataPath = try dataPath(inPodOf: node, settings, program: topology.model.code?.path)
       topology.nodes[node] = placement
     }
     let readers = own.filter { $0.role == .server || model.hasPlaceholders }
@@ -124,7 +124,7 @@ extension Topology {
     if let path = settings.dataPath { return path }
     let path = nodes[node]?.dataPath ?? common
     // Many apps download their data.
-    if isFlowerApp, settings.terms == nil, model.sources == [path] { return program }
+    if model.hasOwnRounds, settings.terms == nil, model.code?.path == path { return program }
     if nodes[node]?.dataPath == nil, let example = ["/Datasets/mnist", "/Datasets/text"].first(where: path.hasSuffix) {
       return Pod.examples + example
     }

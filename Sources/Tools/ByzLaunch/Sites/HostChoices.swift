@@ -80,7 +80,7 @@ package struct HostChoices: Codable, Equatable {
         node.hasNoData = data == nil
         node.dataPath = data == common ? nil : data
       }
-      if proposed.model.python != nil {
+      if proposed.model.hasProcess {
         node.program.stepLimitMilliseconds = value(of: .stepLimit, for: id).flatMap { Int($0) }
         if id.role == .worker { node.program.processes = value(of: .processes, for: id).flatMap { Int($0) } }
       }

@@ -26,7 +26,7 @@ package struct TopologyReport {
   /// The full report, as opposed to `overview`.
   package var text: String {
     // Counting the examples of a Python program would require running it.
-    let shares = topology.model.python == nil ? shares : nil
+    let shares = !topology.model.hasProcess ? shares : nil
     let sized: [String?] = topology.isDescribed ? [costs, needs] : []
     let parts =
       [bounds, agreement, gaps, leaving] + sized + [
@@ -271,7 +271,7 @@ package struct TopologyReport {
       return "  \(worker): \(total) examples, \(named.joined(separator: ", "))\(others)"
     }
     // Only an error of the user's program is shown. For other models, the data files may not be on this host.
-    if lines.isEmpty { return topology.model.python == nil ? nil : problem.map { "training data: \($0)" } }
+    if lines.isEmpty { return !topology.model.hasProcess ? nil : problem.map { "training data: \($0)" } }
     let hidden = workers.count - shown.count
     let more = hidden > 0 ? ["  and \(hidden) more workers"] : []
     return (["training data:"] + lines + more).joined(separator: "\n")
@@ -379,7 +379,7 @@ extension TopologyReport {
       (privacy.epsilon.map { String(format: "epsilon %g", $0) } ?? "noise \(privacy.noise ?? 0)")
         + ", delta \(privacy.delta)"
     }
-    let length = topology.knowsSteps || !topology.isFlowerApp ? "\(training.steps) steps" : "the app's rounds"
+    let length = topology.knowsSteps || !topology.model.hasOwnRounds ? "\(training.steps) steps" : "the app's rounds"
     let publicExamples = training.publicExamples.map { ", public_examples: \($0.description.sanitized)" }
     return """
       training: \(length)\(topology.isDescribed ? " of \(topology.model.trainedText)" : "")
@@ -400,7 +400,9 @@ extension TopologyReport {
   }
 
   private var intervals: String {
-    guard topology.knowsSteps || !topology.isFlowerApp else { return "by default a fiftieth of the rounds, at least 1" }
+    guard topology.knowsSteps || !topology.model.hasOwnRounds else {
+      return "by default a fiftieth of the rounds, at least 1"
+    }
     let settings = topology.settings
     let parts = [
       settings.checkpointEvery > 0 ? "checkpoints \(settings.checkpointEvery)" : "no checkpoints",
@@ -422,7 +424,7 @@ extension TopologyReport {
   private var schedule: String {
     let training = topology.training
     if topology.leftToProgram.contains(.cooldown) {
-      if topology.isFlowerApp { return "the app's own optimizer has the learning rate" }
+      if topology.model.hasOwnRounds { return "the app's own optimizer has the learning rate" }
       return "cooldown: half of the run, unless the program has its own optimizer"
     }
     if topology.model.hasOwnOptimizer {

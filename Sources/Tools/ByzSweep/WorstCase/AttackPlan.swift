@@ -126,7 +126,7 @@ package struct AttackPlan {
   /// classes, and a text no corner for the trigger.
   private mutating func canPoison(for attack: TriedAttack) -> Bool {
     let model = topology.model
-    guard model.python != nil, let run = try? topology(of: Experiment(defence: defences[0], attack: attack)) else {
+    guard model.hasProcess, let run = try? topology(of: Experiment(defence: defences[0], attack: attack)) else {
       return true
     }
     defer { model.release() }

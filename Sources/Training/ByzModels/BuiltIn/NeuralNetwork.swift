@@ -70,12 +70,12 @@ extension NeuralNetwork: Workload {
     return NetworkGradientSource(
       model: Perceptron(architecture), dataset: try common?.dataset ?? MNIST.load(.training, in: path, keeping: kept),
       share: share, publicExamples: publicExamples,
-      sampler: BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch), balance: run.balance)
+      sampler: BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch), balance: run.training.balance)
   }
 
   /// The indices of the public examples. They are drawn from `shares`, so no worker validates on one.
   private func drawPublicExamples(from shares: [[Int]], in path: String, of run: WorkloadRun) throws -> [Int] {
-    guard let count = run.publicExamples?.count else { return [] }
+    guard let count = run.training.publicExamples?.count else { return [] }
     let labels = try MNIST.labels(of: .training, in: path)
     let candidates = shares.joined().sorted()
     guard count <= candidates.count else {

@@ -41,7 +41,7 @@ package struct SwiftModel: Sendable {
   /// Nil if neither the topology nor the code has given it.
   private var description: Description?
   /// The code at hand, which may be that of another model. See `matchingCode()`.
-  private var code: (any TrainableModel)?
+  private var compiledCode: (any TrainableModel)?
 
   /// What a user who knows Python programs must not expect.
   package var caveat: String {
@@ -70,7 +70,7 @@ package struct SwiftModel: Sendable {
   /// The same workload with the code of a valid `model`, which describes it unless the topology has done so.
   package func computed(by model: any TrainableModel) -> SwiftModel {
     var result = self
-    result.code = model
+    result.compiledCode = model
     if description == nil, model.name == name { result.description = Self.description(of: model) }
     return result
   }
@@ -85,7 +85,7 @@ package struct SwiftModel: Sendable {
     func failure(_ problem: String) -> Failure {
       Failure(description: "model.swift: \(problem)", nodeStatus: ExitStatus.usage)
     }
-    guard let code else {
+    guard let code = compiledCode else {
       throw failure("\(executableName) does not contain the model '\(name.shown())'; use the executable that does")
     }
     guard code.name == name else { throw failure("must be '\(code.name)', the model's name, not '\(name.shown())'") }
