@@ -66,9 +66,12 @@ let system = Target.Dependency.product(name: "SystemPackage", package: "swift-sy
 let rules: [Target.Dependency] = ["ByzText", "CKernels", "ByzNumerics", "ByzAggregation"]
 let machines = rules + ["ByzSchema", "ByzProtocol"]
 let training = machines + ["ByzSystem", "CProcess", "ByzVectorStore", "ByzModels", "ByzPythonBridge", "ByzAdversary"]
-let runs = training + ["ByzCrypto", "ByzTransport", "ByzTopology", "ByzMetrics", "ByzRunStore", logging]
+let runs =
+  training + [
+    "ByzCrypto", "ByzTransport", "ByzTopology", "ByzPrograms", "ByzMetrics", "ByzRunStore", "ByzHistory", logging,
+  ]
 let runtime = runs + ["ByzNode", "ByzSimulation"]
-let tools = runtime + ["ByzReport", "ByzLaunch", "ByzSweep"]
+let tools = runtime + ["ByzReport", "ByzSites", "ByzLaunch", "ByzSweep"]
 
 let linking = "\(Context.packageDirectory)/Sources/Tools/ByzCAPI/Linking"
 
@@ -103,11 +106,13 @@ let modules: [Target] = [
     "Sources/Runtime/ByzTransport", .hot,
     uses: machines + ["ByzCrypto", "ByzSystem", "ByzVectorStore", "CProcess", "CZeroMQ"]),
   module("Sources/Runtime/ByzTopology", .cold, uses: training + ["ByzCrypto", "CSodium", "Yams"]),
+  module("Sources/Runtime/ByzPrograms", .cold, uses: training + ["ByzCrypto", "ByzTopology"]),
   module("Sources/Runtime/ByzMetrics", .hot, uses: machines + ["ByzModels", "ByzSystem", logging]),
   module(
     "Sources/Runtime/ByzRunStore", .cold,
-    uses: training + ["ByzCrypto", "ByzMetrics", "ByzTopology", "ByzTransport", "CZlib", logging],
+    uses: training + ["ByzCrypto", "ByzMetrics", "ByzPrograms", "ByzTopology", "ByzTransport", "CZlib", logging],
     resources: [.embedInCode("../../Python/byzsgd/VERSION")]),
+  module("Sources/Runtime/ByzHistory", .cold, uses: training + ["ByzMetrics", "ByzRunStore", "ByzTopology", logging]),
   module("Sources/Runtime/ByzNode", .hot, uses: runs),
   module(
     "Sources/Runtime/ByzSimulation", .hot, uses: runs + ["ByzNode", heap],
@@ -115,7 +120,8 @@ let modules: [Target] = [
     swift: [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]),
 
   module("Sources/Tools/ByzReport", .cold, uses: runs),
-  module("Sources/Tools/ByzLaunch", .cold, uses: runs + ["ByzReport", "Yams"]),
+  module("Sources/Tools/ByzSites", .cold, uses: runs + ["ByzReport"]),
+  module("Sources/Tools/ByzLaunch", .cold, uses: runs + ["ByzReport", "ByzSites", "Yams"]),
   module("Sources/Tools/ByzSweep", .cold, uses: runs + ["ByzReport"]),
   module("Sources/Tools/ByzCommands", .cold, uses: tools + [argumentParser]),
   module(
@@ -134,7 +140,7 @@ let modules: [Target] = [
 
 // MARK: - Tests
 
-let fuzzed = runs + ["ByzLaunch", "ByzReport", "CZlib"]
+let fuzzed = runs + ["ByzLaunch", "ByzReport", "ByzSites", "CZlib"]
 
 let quickTests: [Target] = [
   .testTarget(name: "TestSupport", path: "Tests/Support/TestSupport"),
@@ -147,7 +153,7 @@ let quickTests: [Target] = [
   tests("Core/ByzAdversaryTests", uses: machines + ["ByzAdversary"]),
   tests("Training/ByzVectorStoreTests", uses: ["ByzVectorStore"]),
   tests("Training/ByzModelsTests", uses: training + ["CZlib"]),
-  tests("Training/ByzPythonBridgeTests", uses: training),
+  tests("Training/ByzPythonBridgeTests", uses: training + ["ByzPrograms"]),
   tests("Runtime/ByzCryptoTests", uses: machines + ["ByzCrypto", "CZeroMQ"]),
   tests("Runtime/ByzTransportTests", uses: machines + ["ByzCrypto", "ByzSystem", "ByzTransport", "CZeroMQ"]),
   tests("Runtime/ByzWireTests", uses: machines + ["ByzTransport"]),
@@ -157,7 +163,7 @@ let quickTests: [Target] = [
   tests("Runtime/ByzNodeTests", uses: runs + ["ByzNode"]),
   tests("Runtime/ByzSimulationTests", uses: runtime + ["ByzSwarm"]),
   tests("Tools/ByzReportTests", uses: runs + ["ByzReport"]),
-  tests("Tools/ByzLaunchTests", uses: runs + ["ByzLaunch"]),
+  tests("Tools/ByzLaunchTests", uses: runs + ["ByzLaunch", "ByzSites"]),
   tests("Tools/ByzSweepTests", uses: runs + ["ByzReport", "ByzSweep"]),
   tests("ByzSGDTests", uses: ["ByzSGD"]),
   tests("Integration/FuzzingTests", uses: fuzzed, exclude: ["Fuzzer", "Corpus"]),

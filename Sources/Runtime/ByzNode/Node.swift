@@ -6,6 +6,7 @@
 // One thread owns the machine and the links. `Gradients`, `Evaluations` and `CheckpointWriter` work on other threads,
 // so that the node serves its peers meanwhile. Other threads reach the main one through a `Mailbox`.
 
+import ByzHistory
 import ByzAdversary
 import ByzCrypto
 import ByzMetrics

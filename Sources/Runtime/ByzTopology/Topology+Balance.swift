@@ -43,7 +43,8 @@ extension Topology {
     let isLeftToScript = training.balance == .adjusted && training.publicExamples == nil
     guard drawsOwnBatches, !isLeftToScript else { return nil }
     return
-      "\(model.hasOwnRounds ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, and let "
+      "\(model.hasOwnRounds ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, "
+      + "and let "
       + (training.publicExamples == nil ? "it " : "it add them to its data and ")
       + "adjust its labels, as \(Self.nonIIDDataGuide) shows"
   }

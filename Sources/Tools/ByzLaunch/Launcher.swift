@@ -6,6 +6,7 @@
 // The launcher is not a coordinator: nodes never contact it, and the result does not depend on it. Hosts may restart,
 // hang and lie, so nothing that a host sends can move a deadline without bound.
 
+import ByzHistory
 import ByzProtocol
 import ByzReport
 import ByzRunStore

@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzAdversary
 import ByzProtocol
 import ByzRunStore

@@ -1,3 +1,4 @@
+import ByzPrograms
 import ByzPythonBridge
 import ByzSystem
 import ByzText

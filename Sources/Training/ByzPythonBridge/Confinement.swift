@@ -9,7 +9,7 @@ package struct Confinement: Sendable {
   private let copy: String
   /// The data directories that the program may read.
   let data: [String]
-  package let sandbox: Sandbox?
+  package let sandbox: (any Enclosure)?
 
   private static let shared = Mutex<Confinement?>(nil)
 
@@ -22,7 +22,7 @@ package struct Confinement: Sendable {
   /// - Parameters:
   ///   - directory: that of the program, as the topology names it. `sandbox` must show `copy` there.
   ///   - copy: its sealed copy.
-  package init(directory: String, copy: String, data: [String], sandbox: Sandbox?) {
+  package init(directory: String, copy: String, data: [String], sandbox: (any Enclosure)?) {
     self.directory = directory
     self.copy = copy
     self.data = data
@@ -37,4 +37,14 @@ package struct Confinement: Sendable {
     guard let current, current.sandbox == nil, current.covers(path) else { return path }
     return current.copy + path.dropFirst(current.directory.count)
   }
+}
+
+/// What a process of Python needs to start in a sandbox.
+package protocol Enclosure: Sendable {
+  /// The environment variables of the process.
+  var environment: [String: String] { get }
+  /// The descriptor for its standard error.
+  var errorOutput: Int32 { get }
+  /// The command that starts Python, with access to `workspace` and to the directories `data`.
+  func python(in workspace: Workspace?, data: [String]) throws -> [String]
 }

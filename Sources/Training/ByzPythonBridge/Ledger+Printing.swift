@@ -7,7 +7,7 @@ extension Ledger {
   ///
   /// - Returns: false if Python has printed an error instead.
   package static func print(_ ledgers: [Ledger]) throws -> Bool {
-    let command = [PythonProcess.interpreter, try PythonProcess.package(), "--ledgers"] + ledgers.map(\.path)
+    let command = [PythonProcess.interpreter, try PythonPackage.own().path, "--ledgers"] + ledgers.map(\.path)
     let process = try ChildProcess(
       "\(PythonProcess.interpreter), the Python with the accountant", command,
       output: STDOUT_FILENO, errorOutput: STDERR_FILENO, environment: PythonProcess.withoutOwnLibraries())

@@ -42,14 +42,14 @@ package struct ProgramOptions: Hashable, Sendable {
 /// Where a Flower app or a sealed program runs. `workspace.py` makes its working directory.
 package struct Workspace: Encodable, Hashable, Sendable {
   /// The absolute path of the directory whose entries appear there; nil if this node has no data.
-  let data: String?
+  package let data: String?
   /// The largest size of the program's copy.
   let maxMegabytes: Int
   /// Nil unless the program is a Flower app.
   let app: FlowerContext?
   let isSealed = Confinement.current != nil
   /// The working directory; nil for one that is thrown away.
-  var output: String?
+  package var output: String?
   /// The file for what an app prints; nil for standard error.
   var log: String?
   /// The directory for the worker's state, or for an export.
@@ -65,7 +65,7 @@ package struct Workspace: Encodable, Hashable, Sendable {
     self.app = app
   }
 
-  var writable: [String] { [output, log, state].compactMap(\.self) }
+  package var writable: [String] { [output, log, state].compactMap(\.self) }
 }
 
 /// What a process of a Flower app must know of the run before it can describe its model.

@@ -3,17 +3,17 @@ import Foundation
 
 /// The absolute paths of Python, and of the files and directories that it needs.
 package struct PythonInstallation: Decodable {
-  let executable: String
+  package let executable: String
   /// Those of `paths` that lead to the interpreter.
-  let links: [String]
-  let paths: [String]
+  package let links: [String]
+  package let paths: [String]
 
   private static let timeoutMilliseconds = 60_000
 
   /// Asks the Python that runs programs here.
-  init() throws {
+  package init() throws {
     let python = PythonProcess.interpreter
-    let command = ["env", python, try PythonProcess.package() + "/_node/installation.py"]
+    let command = ["env", python, try PythonPackage.own().path + "/_node/installation.py"]
     let environment = PythonProcess.withoutOwnLibraries().filter { $0.key != "PYTHONPATH" }
     let result = try ChildProcess.run(command, environment: environment, timeout: Self.timeoutMilliseconds)
     if let reason = result.exitReason, reason != .exited(0) {

@@ -19,6 +19,9 @@ package struct PythonPackage {
     }
   }
 
+  /// The one beside this executable.
+  package static func own() throws -> PythonPackage { try PythonPackage(beside: runningProgram()) }
+
   /// The paths of its source files, sorted. Compiled files are left out, since they change without a new version.
   package func modules() throws -> [String] {
     try FileManager.default.subpathsOfDirectory(atPath: path).filter { $0.hasSuffix(".py") }.sorted()

@@ -101,7 +101,7 @@ final class PythonProcess {
       variables["OMP_NUM_THREADS"] = variables["OMP_NUM_THREADS"] ?? "\(workspace.threads)"
     }
     let python = try sandbox?.python(in: options.workspace, data: Confinement.current?.data ?? [])
-    let command = (python ?? [Self.interpreter]) + [try Self.package(), Confinement.location(of: path)]
+    let command = (python ?? [Self.interpreter]) + [try PythonPackage.own().path, Confinement.location(of: path)]
     process = try ChildProcess(
       "\(Self.interpreter), the Python for \(name.map { _ in "your functions" } ?? path)", command + options.arguments,
       input: input.rawValue, output: memory.rawValue, errorOutput: sandbox?.errorOutput ?? STDERR_FILENO,
@@ -162,8 +162,6 @@ final class PythonProcess {
   static func libraryPath(_ path: String, without own: String) -> String? {
     path == own ? nil : String(path.trimmingPrefix("\(own):"))
   }
-
-  static func package() throws -> String { try PythonPackage(beside: runningProgram()).path }
 
   /// - Parameters:
   ///   - files: paths whose descriptors precede the request, each with a space. A sandbox cannot open them.

@@ -5,6 +5,7 @@
 // Scenarios are as hostile as their declared bounds permit. The same seed and options give the same scenario, so one
 // command replays a failure. Some scenarios run twice, to check that the simulator is deterministic.
 
+import ByzHistory
 import ByzNode
 import ByzProtocol
 import ByzSimulation

@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzRunStore
 import Foundation
 import TestSupport

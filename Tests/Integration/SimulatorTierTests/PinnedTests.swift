@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzTopology
 import Foundation
 import TestSupport

@@ -105,7 +105,7 @@ import Testing
     let summary = try serve { try finish() }
     // The start, that it is ready, the step, what was sent until then, what became of the momentums, the step's
     // evaluation, and what was sent in all.
-    #expect(summary?.outcome == .completed && summary?.missingLines == 7)
+    #expect(summary?.outcome == .completed && summary?.missingLines == 8)
     guard hasRoomForTheLog else { return }
     let text = try String(contentsOfFile: log, encoding: .utf8)
     #expect(text.components(separatedBy: "cannot write \(metrics): it has reached its limit").count == 2, "\(text)")

@@ -5,6 +5,7 @@ import ByzTopology
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 /// What the records say about the servers' agreement on inputs.

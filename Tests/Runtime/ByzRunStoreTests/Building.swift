@@ -1,6 +1,7 @@
 import ByzProtocol
 import ByzTopology
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 /// The summary of the run in `directory`, which all nodes but `lost` have completed.

@@ -5,6 +5,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 /// Run directories with false or hostile files.

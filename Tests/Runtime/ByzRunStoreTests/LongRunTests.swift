@@ -8,6 +8,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 /// The files of long runs, and the metrics from them.

@@ -6,6 +6,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 /// One site's directory of a run of four steps. The model of step t is the number t.

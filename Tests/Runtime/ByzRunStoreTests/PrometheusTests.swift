@@ -6,6 +6,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 @Suite struct PrometheusTests {

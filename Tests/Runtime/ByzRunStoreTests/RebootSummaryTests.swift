@@ -5,6 +5,7 @@ import ByzTopology
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 /// A run of eight steps, in which the host of server-0 and worker-0 starts them a second time.

@@ -2,6 +2,7 @@ import ByzProtocol
 import ByzTopology
 import Testing
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 /// How a run of 5 servers and 4 workers ended, one of each of which may be Byzantine.

@@ -6,6 +6,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 /// A partner forges and withholds files. Its site, `hostile`, has only server-4.

@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzProtocol
 import ByzRunStore
 import ByzTopology

@@ -5,6 +5,7 @@ import ByzTopology
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 /// A site with one server and one worker of four each. Its server ends after the second of 30 steps.

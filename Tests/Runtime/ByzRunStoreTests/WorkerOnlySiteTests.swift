@@ -4,6 +4,7 @@ import ByzTopology
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzRunStore
 
 /// A site that runs one worker of three, and no server. It knows only the counts that servers have sent to that worker.

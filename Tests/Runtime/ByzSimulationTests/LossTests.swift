@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzAggregation
 import ByzModels
 import ByzNode

@@ -4,6 +4,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzPrograms
 @testable import ByzPythonBridge
 @testable import ByzTopology
 

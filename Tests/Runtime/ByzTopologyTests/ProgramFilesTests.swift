@@ -2,6 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzPrograms
 @testable import ByzTopology
 
 @Suite struct ProgramFilesTests {

@@ -3,6 +3,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzSites
 @testable import ByzLaunch
 
 /// A record that cannot be decoded does not count as absent.

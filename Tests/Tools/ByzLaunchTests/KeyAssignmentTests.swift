@@ -7,6 +7,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzSites
 @testable import ByzLaunch
 
 /// Keys for the nodes of a topology file.

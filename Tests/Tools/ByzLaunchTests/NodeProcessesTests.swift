@@ -7,6 +7,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzLaunch
 
 /// Which nodes a launcher restarts.

@@ -8,6 +8,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzLaunch
 
 /// How a launcher judges nodes that end, restart or stay silent.

@@ -6,6 +6,7 @@ import ByzTopology
 import Foundation
 import Testing
 
+@testable import ByzHistory
 @testable import ByzReport
 @testable import ByzRunStore
 

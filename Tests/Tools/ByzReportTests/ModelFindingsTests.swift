@@ -6,6 +6,7 @@ import ByzSystem
 import ByzTopology
 import Testing
 
+@testable import ByzHistory
 @testable import ByzReport
 @testable import ByzRunStore
 

@@ -5,6 +5,7 @@ import ByzTopology
 import Foundation
 import Testing
 
+@testable import ByzHistory
 @testable import ByzModels
 @testable import ByzReport
 @testable import ByzRunStore

@@ -5,6 +5,7 @@ import ByzTransport
 import Foundation
 import Testing
 
+@testable import ByzHistory
 @testable import ByzReport
 @testable import ByzRunStore
 

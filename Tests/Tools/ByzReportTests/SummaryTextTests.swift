@@ -4,6 +4,7 @@ import ByzTopology
 import TestSupport
 import Testing
 
+@testable import ByzHistory
 @testable import ByzReport
 @testable import ByzRunStore
 

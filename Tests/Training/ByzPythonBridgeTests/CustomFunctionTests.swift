@@ -5,6 +5,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzPrograms
 @testable import ByzPythonBridge
 
 /// A user's rules and attacks, in a separate process.

@@ -1,6 +1,7 @@
 import TestSupport
 import Testing
 
+@testable import ByzPrograms
 @testable import ByzModels
 @testable import ByzPythonBridge
 

@@ -5,6 +5,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzPrograms
 @testable import ByzPythonBridge
 
 /// Python gets no file that was not permitted, whoever asks for it.

@@ -4,6 +4,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzPrograms
 @testable import ByzModels
 @testable import ByzPythonBridge
 

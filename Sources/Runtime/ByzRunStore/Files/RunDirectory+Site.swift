@@ -28,17 +28,6 @@ extension RunDirectory {
     try replaceFile(at: siteFile, with: Data("\(site)\n".utf8))
   }
 
-  /// Adds the files that `accept --launch` would have written, for nodes that were started otherwise and have ended.
-  /// A directory that also has other sites' nodes stays as it is.
-  package func adopt(asOfSite site: String, in topology: Topology) throws {
-    let own = try topology.nodes(ofSite: site)
-    guard topology.quorums.nodeIDs.allSatisfy({ own.contains($0) || names(of: $0).isEmpty }) else { return }
-    if self.site != site { try mark(asOfSite: site) }
-    if (try? readTopology())?.digest != topology.digest { try write(topology) }
-    let summary = readSummary()
-    if summary?.topologyDigest != topology.digestText || summary?.outcome != .completed { _ = try summarize(topology) }
-  }
-
   /// The nodes that this directory is for: those of `site`, or all if `topology` has no such site.
   package func ownNodes(in topology: Topology) -> [NodeID] {
     (try? topology.nodes(ofSite: site)) ?? topology.quorums.nodeIDs

@@ -7,6 +7,7 @@
 // `open`, `read` or `names` of `RunDirectory`. `FileFormat.version` must rise if older nodes would misread a
 // checkpoint.
 
+import ByzPrograms
 import ByzMetrics
 import ByzProtocol
 import ByzSchema
@@ -21,7 +22,7 @@ import Foundation
 package struct RunDirectory: Sendable {
   package let path: String
   /// The directory that the user named: this one, or one above it. No links below it are followed.
-  let root: String
+  package let root: String
 
   package init(path: String) { self.init(path: path, beneath: path) }
 
@@ -54,7 +55,7 @@ package struct RunDirectory: Sendable {
     path(of: .evidence, node).replacing("*", with: "\(author)")
   }
 
-  func path(of file: NodeFile, _ node: NodeID) -> String { "\(nodeDirectory(of: node))/\(file.name)" }
+  package func path(of file: NodeFile, _ node: NodeID) -> String { "\(nodeDirectory(of: node))/\(file.name)" }
 
   /// Locked while a process of `node` runs.
   package func lock(of node: NodeID) -> FileLock { FileLock(path: path(of: .lock, node)) }
@@ -184,7 +185,7 @@ extension RunDirectory {
     UntrustedDirectory.names(at: nodeDirectory(of: node), beneath: root)
   }
 
-  func metricsFollower(of node: NodeID, in topology: Topology) -> MetricsFollower {
+  package func metricsFollower(of node: NodeID, in topology: Topology) -> MetricsFollower {
     let lines = TailReader(path: metrics(of: node), beneath: root, atMost: NodeFile.metrics.limit(in: topology))
     let recent = TailReader(
       path: recent(of: node), beneath: root, atMost: NodeFile.recent.limit(in: topology), last: 1 << 18)

@@ -124,7 +124,7 @@ extension RunDirectory {
     return candidates.max { $0.signatures.count < $1.signatures.count }
   }
 
-  func isCertified(_ parameters: Vector, in topology: Topology) -> Bool {
+  package func isCertified(_ parameters: Vector, in topology: Topology) -> Bool {
     let certificate = certificate(ofModel: topology.exportedHash(of: parameters), in: topology)
     return certificate?.signatures.count ?? 0 >= topology.quorums.certificateSize
   }

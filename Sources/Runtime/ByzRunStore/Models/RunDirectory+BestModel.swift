@@ -60,22 +60,14 @@ extension RunDirectory {
     files.filter { $0.value.count >= topology.modelsNeeded }.keys.max()
   }
 
-  /// Adds the step that `bestModel` takes if all files are intact, or a warning if the metric is missing.
-  func addBestStep(to summary: inout RunSummary, in topology: Topology) {
+  /// The step that `bestModel` takes if all files are intact, and whether any step has the metric.
+  package func bestStep(in topology: Topology) -> (best: RankedStep?, isRanked: Bool) {
     let ranked = ranking(in: topology).steps
     let files = modelFiles([.checkpoint, .best], in: topology)
-    summary.best = ranked.first { files[$0.step, default: []].count >= topology.modelsNeeded }
+    let best = ranked.first { files[$0.step, default: []].count >= topology.modelsNeeded }
     // A run that stops between two evaluations has a newer model than the last measured one.
-    if let step = summary.best?.step, step == ranked.map(\.step).max(), step != lastStep(of: files, in: topology) {
-      summary.best = nil
-    }
-    let metric = topology.training.bestBy
-    guard ranked.isEmpty, metric != .loss, summary.loss != nil else { return }
-    let known = ["loss"] + (summary.accuracy == nil ? [] : ["accuracy"]) + (summary.metrics ?? [:]).keys.sorted()
-    guard !known.contains(metric.name) else { return }
-    summary.warnings.append(
-      "training.best_by: the servers have not measured '\(metric.name.sanitized)', so they have kept no best model; "
-        + "they measure \(known.map(\.sanitized).joined(separator: ", "))")
+    let isOutdated = best?.step == ranked.map(\.step).max() && best?.step != lastStep(of: files, in: topology)
+    return (isOutdated ? nil : best, !ranked.isEmpty)
   }
 }
 

@@ -62,7 +62,7 @@ extension RunDirectory {
   }
 
   /// Calls `write`, and while the disk is full, deletes a `Checkpoint.expendable` of `node` and tries again.
-  func makingRoom(for node: NodeID, in topology: Topology, _ write: () throws -> Void) throws {
+  package func makingRoom(for node: NodeID, in topology: Topology, _ write: () throws -> Void) throws {
     while true {
       do {
         return try write()

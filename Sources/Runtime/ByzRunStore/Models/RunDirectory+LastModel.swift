@@ -78,7 +78,7 @@ extension RunDirectory {
     let signers = Set(presentNodes.flatMap { finalSignatures(of: $0, in: topology) }.map(\.statement.author))
     let finished = topology.quorums.serverIDs.filter { server in
       signers.contains(server) || files[last]?.contains { $0.server == server } == true
-        || nodeOutcome(of: server, in: topology).hasMadeAllSteps
+        || lastStep(of: server, in: topology) == last
     }
     let byzantine = topology.quorums.servers.byzantine
     return finished.count > byzantine ? last : files.filter { $0.value.count > byzantine }.keys.max() ?? 0

@@ -18,7 +18,7 @@ package struct MedianModel {
 
 extension Topology {
   /// 2 f + 1: the fewest servers that can outvote the Byzantine ones.
-  var modelsNeeded: Int { 2 * quorums.servers.byzantine + 1 }
+  package var modelsNeeded: Int { 2 * quorums.servers.byzantine + 1 }
 }
 
 extension RunDirectory {
@@ -215,7 +215,9 @@ extension RunDirectory {
   /// models.
   ///
   /// - Parameter maxElements: the number of elements in memory at a time.
-  func modelSpread(of servers: [NodeID], in topology: Topology, holding maxElements: Int = maxElements) -> Double? {
+  package func modelSpread(of servers: [NodeID], in topology: Topology, holding maxElements: Int = maxElements)
+    -> Double?
+  {
     let models = servers.compactMap { server in
       try? storedModel(at: checkpoint(of: server, step: topology.training.steps), .checkpoint, in: topology)
     }

@@ -108,7 +108,12 @@ extension RunDirectory {
     let ofServers = topology.quorums.serverIDs.map {
       max(checkpointSteps(of: $0, in: topology).last ?? 0, commonStep(of: $0, in: topology) ?? 0)
     }
-    let summary = readSummary().flatMap { [.completed, .interrupted].contains($0.outcome) ? $0 : nil }
+    struct Summary: Decodable {
+      let outcome: Outcome
+      let steps: Int
+    }
+    let stated = read(summary, atMost: Self.maxBytes).flatMap { try? JSON.value(Summary.self, in: $0) }
+    let summary = stated.flatMap { [.completed, .interrupted].contains($0.outcome) ? $0 : nil }
     return max(summary?.steps ?? 0, ofServers.sorted().dropLast(topology.quorums.servers.byzantine).last ?? 0)
   }
 }

@@ -6,7 +6,7 @@ import Foundation
 
 extension NodeSummary {
   /// - Throws: if `node` cannot have written `data` as its summary in a run of `topology`.
-  init(_ data: Data, of node: NodeID, in topology: Topology) throws(Failure) {
+  package init(_ data: Data, of node: NodeID, in topology: Topology) throws(Failure) {
     guard let summary = try? JSON.value(NodeSummary.self, in: data) else {
       throw Failure(description: "it is not a node's summary")
     }

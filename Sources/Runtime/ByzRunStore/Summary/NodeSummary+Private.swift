@@ -17,7 +17,7 @@ extension NodeSummary {
 
 extension RunDirectory {
   /// Writes both files of a node's summary.
-  func write(_ summary: NodeSummary, of node: NodeID) throws {
+  package func write(_ summary: NodeSummary, of node: NodeID) throws {
     let part = NodeSummary.PrivatePart(
       startedAt: summary.startedAt, error: summary.outcome == .failed ? summary.reason : nil,
       warnings: summary.warnings, trainingExamples: summary.trainingExamples, ledgerEpsilon: summary.ledgerEpsilon)

@@ -11,7 +11,7 @@ extension NodeSummary {
   }
 
   /// Adds those warnings of the node's program that are new, up to a limit.
-  mutating func addWarnings(_ texts: [String]) {
+  package mutating func addWarnings(_ texts: [String]) {
     for text in texts.map({ String($0.unicodeScalars.prefix(Self.maxWarningLength)) }) {
       let known = warnings ?? []
       if known.count < Self.maxWarnings, !known.contains(text) { warnings = known + [text] }
@@ -23,7 +23,7 @@ extension [NodeSummary] {
   /// Each warning of the nodes' programs once, after the nodes that have it. The texts are untrusted.
   ///
   /// All nodes' first warnings come first, so that one node cannot push the others' out of a short list.
-  var programWarnings: [String] {
+  package var programWarnings: [String] {
     var texts: [String] = []
     var nodes = [String: [String]]()
     for position in 0..<NodeSummary.maxWarnings {

@@ -1,6 +1,7 @@
 import ByzMetrics
 import ByzProtocol
 import ByzSystem
+import ByzTopology
 
 /// How a run, or a node's part in it, ended.
 package enum Outcome: String, Codable, Sendable {
@@ -29,6 +30,11 @@ package struct NodeSummary: Codable, Sendable {
     package var overheard = 0
     /// With estimates from its own data, or its own momentum alone.
     package var estimated = 0
+
+    package init(overheard: Int = 0, estimated: Int = 0) {
+      self.overheard = overheard
+      self.estimated = estimated
+    }
   }
 
   /// The models of one server that a worker of a synchronous run rejected for one reason.
@@ -124,10 +130,26 @@ package struct NodeSummary: Codable, Sendable {
 }
 
 extension NodeSummary {
-  var seconds: Double? { firstStepAt.flatMap { first in lastStepAt.map { $0 - first } } }
+  /// That of a process which has not done anything yet.
+  package init(of node: NodeID, in topology: Topology, startedAt: Double, restarts: Int) {
+    let isPulling = node.role == .worker && topology.isSynchronous
+    self.init(
+      id: "\(node)", fault: topology.faults[node]?.description, outcome: .interrupted, step: 0, restarts: restarts,
+      startedAt: startedAt, agreement: topology.agreesOnInputs ? AgreementCounts() : nil,
+      pulled: isPulling ? Dictionary(uniqueKeysWithValues: ModelSource.allCases.map { ($0.rawValue, 0) }) : nil,
+      rejected: isPulling ? [:] : nil, dropped: [:], usage: [], seed: topology.seed,
+      topologyDigest: topology.digestText,
+      version: Version.current)
+  }
+
+  package mutating func add(_ rejection: ModelRejection, of server: NodeID) {
+    rejected?["\(server)", default: [:]][rejection.name, default: Rejections()].add(rejection)
+  }
+
+  package var seconds: Double? { firstStepAt.flatMap { first in lastStepAt.map { $0 - first } } }
 
   /// CPU time per step, from the first to the last completed step; nil with fewer than two steps.
-  var cpuPerStep: CPUTime? {
+  package var cpuPerStep: CPUTime? {
     guard let first = usage.first, let last = usage.last, last.step > first.step else { return nil }
     var time = last.cpu
     for (part, _) in CPUTime.parts {

@@ -32,7 +32,7 @@ extension ResourceUsage {
       step: step, residentBytes: resident, proportionalBytes: proportional, cpu: step == 1 ? cpu() : before)
   }
 
-  static func milestones(of steps: Int) -> [Int] { Set([1, steps / 2, steps]).filter { $0 > 0 }.sorted() }
+  package static func milestones(of steps: Int) -> [Int] { Set([1, steps / 2, steps]).filter { $0 > 0 }.sorted() }
 
   private static func kilobytes(of field: String, in file: String) -> Int {
     guard let text = try? String(contentsOfFile: file, encoding: .utf8),

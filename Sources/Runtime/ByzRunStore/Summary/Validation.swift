@@ -41,10 +41,10 @@ extension Validation {
   private static let unmeasuredName = "byzsgd.unmeasured"
 
   /// For each key of a Flower app's configuration, a checksum of the values that its server has sent up to `step`.
-  var checksums: [String: Double] { values(after: Self.checksumPrefix) }
+  package var checksums: [String: Double] { values(after: Self.checksumPrefix) }
 
   /// Without `checksums`; nil if the worker has measured nothing, and reports only those.
-  var measured: Validation? {
+  package var measured: Validation? {
     if metrics[Self.unmeasuredName] != nil { return nil }
     var rest = self
     rest.metrics = metrics.filter { !$0.key.hasPrefix(Self.checksumPrefix) }
@@ -67,7 +67,7 @@ extension Validation {
   }
 
   /// Reads a line of `validation.jsonl`; nil if it is impossible in a run of so many `steps`.
-  init?(line: Data, steps: Int) {
+  package init?(line: Data, steps: Int) {
     guard case .evaluated(let step, let accuracy, let loss, let metrics, let sample)? = MetricsLine(line)?.event
     else { return nil }
     self.init(step: step, accuracy: accuracy, loss: loss, metrics: metrics, sample: sample)
@@ -98,7 +98,7 @@ extension RunDirectory {
   }
 
   /// The loss that `worker` has measured at the start of the run; nil if it has shared none.
-  func initialValidationLoss(of worker: NodeID, in topology: Topology) -> Double? {
+  package func initialValidationLoss(of worker: NodeID, in topology: Topology) -> Double? {
     guard let start = try? open(validation(of: worker)).part(from: 0, atMost: 1 << 16),
       case .evaluated(let step, _, let loss?, _, _)? = MetricsLine(Data(start.prefix { $0 != UInt8(ascii: "\n") }))?
         .event

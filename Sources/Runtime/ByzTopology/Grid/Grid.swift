@@ -95,11 +95,11 @@ extension Grid {
   /// All combinations; later axes vary faster, and the seed fastest.
   ///
   /// - Parameters:
-  ///   - consent: the Python files that may run here; nil if nothing will run.
+  ///   - permit: returns a topology with the Python files that may run.
   ///   - skipsErrors: whether to omit combinations with errors.
   /// - Throws: the errors in fields and faults, each once; also if every combination is invalid.
   package func combinations(
-    runningBy consent: CodeConsent? = nil, skippingErrors skipsErrors: Bool = false
+    permitting permit: (Topology) throws(TopologyError) -> Topology = { $0 }, skippingErrors skipsErrors: Bool = false
   ) throws(TopologyError) -> [Combination] {
     var found: [Combination] = []
     var errors = CombinationErrors(total: choices.count)
@@ -107,8 +107,7 @@ extension Grid {
     for choice in choices {
       let labels = zip(axes, choice).map { axis, index in axis.values[index].label }
       do {
-        var topology = try topology(of: choice)
-        if let consent { topology = try consent.permit(topology, from: topologyPath) }
+        let topology = try permit(topology(of: choice))
         found.append(Combination(labels: labels, topology: .success(topology)))
       } catch {
         if error.violations.isEmpty {

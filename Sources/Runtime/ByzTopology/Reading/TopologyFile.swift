@@ -38,7 +38,7 @@ package struct TopologyFile {
   package var directory: String { ownDirectory ?? FileManager.default.currentDirectoryPath }
 
   /// The file's directory; nil for a pipe or a terminal.
-  var ownDirectory: String? {
+  package var ownDirectory: String? {
     let absolute = absolutePath(path, in: FileManager.default.currentDirectoryPath)
     if absolute == "/dev/stdin" || absolute.wholeMatch(of: #/\/(dev|proc/[^/]+)\/fd\/.*/#) != nil { return nil }
     return parentDirectory(of: absolute)

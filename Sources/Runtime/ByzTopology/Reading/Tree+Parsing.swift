@@ -10,7 +10,7 @@ extension Tree {
   /// Parses a single YAML document without anchors, aliases and tags; nil if it has no value.
   ///
   /// - Parameter origin: returns the origin for a line number, counted from 1.
-  static func parse(_ text: String, origin: (Int) -> Origin) throws(TopologyError) -> Tree? {
+  package static func parse(_ text: String, origin: (Int) -> Origin) throws(TopologyError) -> Tree? {
     let text = text.withoutByteOrderMark
     if let location = text.unicodeScalars.firstIndex(where: { !$0.isYAMLText }) {
       let line = text.unicodeScalars[..<location].count { $0 == "\n" } + 1

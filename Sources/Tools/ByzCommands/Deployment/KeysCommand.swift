@@ -1,3 +1,5 @@
+import ByzSites
+import ByzPrograms
 import ArgumentParser
 import ByzCrypto
 import ByzLaunch

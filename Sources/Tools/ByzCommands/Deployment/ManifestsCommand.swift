@@ -1,3 +1,6 @@
+import ByzSystem
+import ByzSites
+import ByzPrograms
 import ArgumentParser
 import ByzCrypto
 import ByzLaunch

@@ -1,3 +1,5 @@
+import ByzSites
+import ByzPrograms
 import ByzCrypto
 import ByzLaunch
 import ByzNode

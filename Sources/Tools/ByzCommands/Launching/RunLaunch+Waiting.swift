@@ -1,3 +1,4 @@
+import ByzSites
 import ByzCrypto
 import ByzLaunch
 import ByzNode

@@ -1,3 +1,5 @@
+import ByzSites
+import ByzHistory
 import ByzCrypto
 import ByzLaunch
 import ByzModels

@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzCrypto
 import ByzLaunch
 import ByzModels

@@ -1,3 +1,7 @@
+import ByzLaunch
+import ByzSystem
+import ByzSites
+import ByzPrograms
 import ByzNumerics
 import ByzProtocol
 import ByzPythonBridge

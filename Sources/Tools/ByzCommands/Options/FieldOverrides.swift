@@ -1,3 +1,4 @@
+import ByzSystem
 import ArgumentParser
 import ByzText
 

@@ -1,3 +1,5 @@
+import ByzSystem
+import ByzSites
 import ArgumentParser
 import ByzLaunch
 import ByzProtocol

@@ -1,3 +1,4 @@
+import ByzSites
 import ByzModels
 import ByzProtocol
 import ByzPythonBridge

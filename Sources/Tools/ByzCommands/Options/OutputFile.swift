@@ -1,3 +1,4 @@
+import ByzSites
 import ByzLaunch
 import ByzProtocol
 import ByzRunStore

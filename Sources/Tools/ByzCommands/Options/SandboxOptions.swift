@@ -1,3 +1,4 @@
+import ByzSites
 import ArgumentParser
 import ByzLaunch
 import ByzRunStore
@@ -23,23 +24,9 @@ package struct SandboxOptions: ParsableArguments {
   /// The flag that a later command for the same run needs again.
   package var arguments: [String] { sandbox.map { [$0 ? "--sandbox" : "--no-sandbox"] } ?? [] }
 
-  /// The options as a command passes them to the nodes and simulations that it starts.
-  struct Choice: Codable {
-    var sandbox: Bool?
-    var grants = Grants()
-
-    private static let variable = "BYZSGD_SANDBOX_OPTIONS"
-
-    static var inherited: Choice? {
-      ProcessInfo.processInfo.environment[variable].flatMap { try? JSON.value(Choice.self, in: Data($0.utf8)) }
-    }
-
-    func passOn() throws { setenv(Self.variable, String(decoding: try JSON.text(of: self), as: UTF8.self), 1) }
-  }
-
   /// These options, added to those of the command that has started this one.
-  func choice() throws -> Choice {
-    var choice = Choice.inherited ?? Choice()
+  func choice() throws -> SandboxChoice {
+    var choice = SandboxChoice.inherited ?? SandboxChoice()
     choice.sandbox = sandbox ?? choice.sandbox
     for path in allowPath {
       try require(access(path, F_OK) == 0, "--allow-path \(path): there is no such file or directory")
@@ -49,5 +36,14 @@ package struct SandboxOptions: ParsableArguments {
     choice.grants.variables.formUnion(allowVariable)
     if allowNetwork { choice.grants.network = true }
     return choice
+  }
+}
+
+extension Admission {
+  /// As `init(_:choice:site:keys:run:)`, with the choice of the command line.
+  package init(
+    _ path: String, _ options: SandboxOptions, site: String? = nil, keys: String? = nil, run: RunDirectory? = nil
+  ) throws {
+    try self.init(path, choice: options.choice(), site: site, keys: keys, run: run)
   }
 }

@@ -1,3 +1,4 @@
+import ByzSites
 import ArgumentParser
 import ByzLaunch
 import ByzModels

@@ -1,3 +1,4 @@
+import ByzPrograms
 import ArgumentParser
 import ByzModels
 import ByzPythonBridge

@@ -1,3 +1,5 @@
+import ByzSites
+import ByzPrograms
 import ByzAggregation
 import ByzLaunch
 import ByzModels

@@ -1,3 +1,6 @@
+import ByzSites
+import ByzHistory
+import ByzPrograms
 import ArgumentParser
 import ByzModels
 import ByzProtocol

@@ -1,3 +1,6 @@
+import ByzLaunch
+import ByzSystem
+import ByzSites
 import ByzModels
 import ByzNumerics
 import ByzProtocol

@@ -1,3 +1,5 @@
+import ByzSystem
+import ByzPrograms
 import ArgumentParser
 import ByzLaunch
 import ByzModels

@@ -1,3 +1,5 @@
+import ByzSites
+import ByzPrograms
 import ByzLaunch
 import ByzModels
 import ByzProtocol

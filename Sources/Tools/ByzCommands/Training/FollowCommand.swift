@@ -1,3 +1,4 @@
+import ByzHistory
 import ArgumentParser
 import ByzLaunch
 import ByzRunStore

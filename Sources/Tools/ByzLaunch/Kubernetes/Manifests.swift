@@ -1,3 +1,4 @@
+import ByzSites
 import ByzProtocol
 import ByzRunStore
 import ByzSchema

@@ -1,3 +1,4 @@
+import ByzPrograms
 import ByzProtocol
 import ByzPythonBridge
 import ByzSchema

@@ -1,3 +1,5 @@
+import ByzSites
+import ByzPrograms
 import ByzProtocol
 import ByzTopology
 

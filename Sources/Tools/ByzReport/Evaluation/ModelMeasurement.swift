@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzModels
 import ByzProtocol
 import ByzRunStore

@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzMetrics
 import ByzModels
 import ByzNumerics

@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzRunStore
 import ByzSystem
 import ByzText

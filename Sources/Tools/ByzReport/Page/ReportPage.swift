@@ -6,6 +6,7 @@
 // A page is self-contained, and its charts can also be saved as SVG files. Texts from a run may be an attacker's, so
 // HTML and SVG are built as `Markup`, which escapes interpolated strings.
 
+import ByzHistory
 import ByzRunStore
 import ByzSystem
 import ByzText

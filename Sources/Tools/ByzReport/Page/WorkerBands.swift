@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzRunStore
 
 enum WorkerBands {

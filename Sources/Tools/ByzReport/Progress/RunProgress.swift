@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzNumerics
 import ByzProtocol
 import ByzRunStore

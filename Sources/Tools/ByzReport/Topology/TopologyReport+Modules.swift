@@ -1,3 +1,4 @@
+import ByzPrograms
 import ByzTopology
 
 extension TopologyReport {

@@ -1,3 +1,4 @@
+import ByzPrograms
 import ByzAggregation
 import ByzModels
 import ByzProtocol

@@ -1,3 +1,4 @@
+import ByzPrograms
 import ByzModels
 import ByzProtocol
 import ByzPythonBridge

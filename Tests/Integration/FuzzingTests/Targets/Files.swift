@@ -2,6 +2,8 @@ import ByzNumerics
 import CZlib
 import Foundation
 
+@testable import ByzSites
+@testable import ByzPrograms
 @testable import ByzCrypto
 @testable import ByzLaunch
 @testable import ByzModels

@@ -1,5 +1,6 @@
 import ByzTopology
 
+@testable import ByzSites
 @testable import ByzLaunch
 
 extension FuzzTarget {

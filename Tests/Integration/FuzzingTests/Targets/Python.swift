@@ -3,6 +3,7 @@ import ByzSchema
 import ByzSystem
 import Foundation
 
+@testable import ByzHistory
 @testable import ByzModels
 @testable import ByzPythonBridge
 @testable import ByzRunStore

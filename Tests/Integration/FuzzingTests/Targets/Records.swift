@@ -6,6 +6,7 @@ import ByzSystem
 import ByzTopology
 import Foundation
 
+@testable import ByzHistory
 @testable import ByzLaunch
 @testable import ByzRunStore
 

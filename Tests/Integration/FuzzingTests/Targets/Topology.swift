@@ -3,6 +3,7 @@ import ByzReport
 import ByzSchema
 import Foundation
 
+@testable import ByzHistory
 @testable import ByzTopology
 
 extension FuzzTarget {

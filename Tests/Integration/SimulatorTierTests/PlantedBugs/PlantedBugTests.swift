@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzTopology
 import TestSupport
 import Testing

@@ -4,6 +4,7 @@ import ByzTopology
 import Foundation
 import TestSupport
 
+@testable import ByzSites
 @testable import ByzLaunch
 
 /// A proposer and four sites, each with a directory of its name. The site with the index i has server-i and worker-i.

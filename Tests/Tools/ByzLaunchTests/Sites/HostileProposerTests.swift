@@ -7,6 +7,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzSites
 @testable import ByzLaunch
 
 /// The site beta has accepted the proposal `first` after a call. Each test is an attempt of its hostile proposer, which

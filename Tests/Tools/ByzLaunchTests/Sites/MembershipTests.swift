@@ -8,6 +8,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzSites
 @testable import ByzLaunch
 
 /// What a host keeps in its directory, and what it trusts there.

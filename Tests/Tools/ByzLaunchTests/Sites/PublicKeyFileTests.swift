@@ -5,6 +5,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzSites
 @testable import ByzLaunch
 
 /// The proposer adds the files of public keys that it has received to its topology.

@@ -7,6 +7,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzSites
 @testable import ByzLaunch
 
 /// Each site has its own copy of a topology and its files. If they differ, so must the values of their terms.

@@ -1,3 +1,4 @@
+import ByzPrograms
 import ByzAdversary
 import ByzAggregation
 import ByzModels
