@@ -173,12 +173,14 @@ let quickTests: [Target] = [
 
 /// Their suites have the trait `slow`, which skips them unless BYZSGD_TESTS is `all`.
 let slowTests: [Target] = [
-  // The example is a package of its own. This target spares the tests a second build of the library.
+  // Each example is a package of its own. These targets spare the tests a second build of the library.
+  .executableTarget(
+    name: "pumps-example", dependencies: ["ByzSGD"], path: "topologies/examples/pumps/Sources", packageAccess: false),
   .executableTarget(
     name: "houses-example", dependencies: ["ByzSGD"], path: "topologies/examples/houses/Sources", packageAccess: false),
   tests(
     "Integration/CommandTests",
-    uses: tools + ["CommandSupport", "CSodium", "CZeroMQ", "byzsgd-bench", "houses-example"]),
+    uses: tools + ["CommandSupport", "CSodium", "CZeroMQ", "byzsgd-bench", "houses-example", "pumps-example"]),
   tests("Integration/SimulatorTierTests", uses: tools + ["ByzSimulationTests", "ByzSwarm"], exclude: ["Pinned"]),
   tests("Integration/ViewerTests", uses: runs + ["CommandSupport"]),
 ]

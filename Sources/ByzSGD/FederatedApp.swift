@@ -1,9 +1,9 @@
 // ByzSGD is the library that other packages import. A user conforms to `TrainableModel`, and then either calls
 // `simulate`, or declares a `FederatedApp`, which is an executable with all commands of byzsgd.
 //
-// This module has only these two entry points. It re-exports the modules that declare the model's protocol and the
-// aggregation rules, in which all else has at most `package` access. A `FederatedApp` owns its process. `simulate` is a
-// guest in the caller's: it handles no signals, starts no processes, and registers its model nowhere.
+// This module adds only a check of gradients and a loader of exported files to these. It re-exports the modules that
+// declare the model's protocol and the aggregation rules, in which all else has at most `package` access. A
+// `FederatedApp` owns its process. `simulate` is a guest in the caller's: it handles no signals, and starts no processes.
 
 @_exported import ByzAggregation
 import ByzCommands

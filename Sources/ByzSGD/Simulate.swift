@@ -17,7 +17,7 @@ public struct TrainingResult: Sendable {
   public let warnings: [String]
 }
 
-/// The reason why a simulated run could not start, or did not complete.
+/// The reason why a simulated run did not complete, a file could not be loaded, or a gradient is wrong.
 public struct TrainingError: Error, CustomStringConvertible {
   /// A message that names the cause, such as a field of the topology, a node, or a method of the model.
   public let description: String
@@ -51,7 +51,9 @@ public func simulate(
   defer { try? FileManager.default.removeItem(atPath: temporary) }
   do {
     try SwiftModel.validate(model)
-    let read = try TopologyFile(path: path).read(overriding: assignments, faults: faults)
+    let read = try SwiftModel.$guest.withValue(model) {
+      try TopologyFile(path: path).read(overriding: assignments, faults: faults)
+    }
     let topology = try checkingUsage(of: path) { try read.simulating(model) }
     if runDirectory == nil { try Errno.check(mkdir(temporary, 0o700)) }
     let directory = RunDirectory(path: RunDirectory.absolute(runDirectory ?? temporary))

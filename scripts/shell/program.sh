@@ -9,9 +9,11 @@ source "$(dirname "${BASH_SOURCE[0]}")/failures.sh"
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$(realpath --canonicalize-missing "${BYZSGD_BUILD:-$root/.build/release}")
 program=$(realpath --canonicalize-missing "${BYZSGD_EXECUTABLE:-$build/byzsgd}")
-# The example of a FederatedApp, which is built with it.
+# The examples of a FederatedApp, which are built with it.
 # shellcheck disable=SC2034
 houses=$(dirname "$program")/houses-example
+# shellcheck disable=SC2034
+pumps=$(dirname "$program")/pumps-example
 
 # build_project [OPTION OF swift build]...: call it after all that may need root, since a build takes minutes.
 # shellcheck disable=SC2120  # swift.sh passes options.

@@ -15,7 +15,7 @@ extension Topology {
   /// The value of an omitted `training.balance`. Workers reveal their class shares only if some may be Byzantine.
   var defaultBalance: Balance {
     if training.publicExamples != nil { return .adjusted }
-    let isUseful = quorums.workers.byzantine > 0 && !rule.isWeighted
+    let isUseful = quorums.workers.byzantine > 0 && !rule.isWeighted && !(model is SwiftModel && !model.isDescribed)
     return isUseful && with { $0.training.balance = .adjusted }.balanceObstacle == nil ? .adjusted : .none
   }
 
@@ -33,8 +33,9 @@ extension Topology {
 
   private var balanceObstacle: String? {
     if model is AnalyticProblem { return "needs examples with classes, and model.analytic has none; leave it out" }
-    if model is SwiftModel {
-      return "only the code of a Swift model knows its classes; leave it out, and repeat rare ones in trainingExamples"
+    if model is SwiftModel, training.publicExamples != nil { return "a Swift model has none; leave it out" }
+    if model is SwiftModel, model.isDescribed, model.names.classes.isEmpty {
+      return "needs a Swift model that conforms to TrainableClassifier; leave it out"
     }
     if training.privacy != nil {
       return "cannot be combined with training.privacy: examples of rare classes would be drawn more often than "

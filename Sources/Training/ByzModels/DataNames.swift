@@ -1,3 +1,4 @@
+import ByzSchema
 import ByzText
 
 /// What the numbers in a program's examples mean. Each site's program compares its own data with these names.
@@ -49,5 +50,15 @@ extension DataNames {
         + "\(executableName) describe if the topology lists others"
     }
     return nil
+  }
+}
+
+extension Form<[String]> {
+  package static var names: Form { .list(of: .text { $0.text() }, "a name, in quotes if it is empty or null") }
+
+  package static var classes: Form {
+    names.omitting([]).checked { names, field in
+      if Set(names).count < names.count { field.report("must not have a name twice") }
+    }
   }
 }

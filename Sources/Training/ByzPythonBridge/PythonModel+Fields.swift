@@ -158,12 +158,6 @@ extension PythonDescription {
     Form(.choice(of: ["own"]), yaml: { $0 == value ? "own" : nil }, read: { $0.choice(of: [("own", value)]) })
   }
 
-  private static let nameList = Form<[String]>.list(of: .text { $0.text() }, "a name, in quotes if it is empty or null")
-
-  private static let classList = nameList.omitting([]).checked { names, field in
-    if Set(names).count < names.count { field.report("must not have a name twice") }
-  }
-
   fileprivate static let fields: [FieldDeclaration<Self>] = [
     .init(
       "optimizer", \.hasOwnOptimizer, own(true), scope: .shared,
@@ -182,11 +176,11 @@ extension PythonDescription {
       "Tensors that are measured and not trained, such as running means: shapes by name." + written
     ).inDigest { _, _ in [] },
     .init(
-      "columns", \.names.columns, .list(of: nameList, "a list of names").omitting([]), scope: .shared,
+      "columns", \.names.columns, .list(of: .names, "a list of names").omitting([]), scope: .shared,
       "For each table in an example, the [names of its columns](python-models.md#columns-and-classes)." + written
     ).inDigestAsYAML,
     .init(
-      "classes", \.names.classes, classList, scope: .shared,
+      "classes", \.names.classes, .classes, scope: .shared,
       "The names of the classes, in the order of their numbers." + written
     ).inDigestAsYAML,
     .init(

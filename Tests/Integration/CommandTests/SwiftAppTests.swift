@@ -57,6 +57,23 @@ import Testing
     #expect(try loss("renamed") { $0.replacing("price", with: "rent") } == nil)
   }
 
+  @Test func aClassifierLearnsAllClassesAndPredictsFromItsFile() throws {
+    func pumps(_ arguments: String...) throws -> Program.Result {
+      let path = URL(filePath: Program.path).deletingLastPathComponent().appending(path: "pumps-example").path
+      return try Running(arguments, program: path).wait()
+    }
+    let topology = "\(Repository.root)/topologies/examples/pumps/pumps.yaml"
+    let launch = try pumps("launch", topology, "--run-directory", files.path)
+    #expect(launch.status == 0 && launch.output.contains("(class '"), "\(launch)")
+    let recalls = try #require(try files.summary().metrics)
+    #expect(recalls.count == 3 && recalls.values.allSatisfy { $0 > 0.75 }, "\(recalls)")
+    let model = directory["model.safetensors"]
+    #expect(try pumps("export", files.path, model).status == 0)
+    for (vibration, heat, condition) in [("-1", "-1", "healthy"), ("2", "-1", "worn"), ("-1", "2", "dry")] {
+      #expect(try pumps("predict", model, vibration, heat).output == "\(condition)\n")
+    }
+  }
+
   @Test func aSandboxIsRefused() throws {
     for result in try [houses("try", "--sandbox"), houses("simulate", topology, "--sandbox")] {
       #expect(result.status == 64)

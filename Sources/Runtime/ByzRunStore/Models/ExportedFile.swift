@@ -122,7 +122,7 @@ extension Workload {
 
 extension [ParameterShape] {
   /// Each tensor with the positions of its elements in a vector.
-  var withRanges: [(tensor: ParameterShape, range: Range<Int>)] {
+  package var withRanges: [(tensor: ParameterShape, range: Range<Int>)] {
     var end = 0
     return map { tensor in
       end += tensor.count

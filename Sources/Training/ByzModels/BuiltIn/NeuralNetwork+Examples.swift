@@ -12,13 +12,8 @@ struct NetworkGradientSource: GradientSource {
   /// The number of the worker's examples, without the public ones of others.
   private let ownCount: Int
   private let publicExamples: [Int]
-  /// The indices of the worker's examples and the public ones, by class.
-  private let classes: [Int: [Int]]
-  /// The same indices, for each class that has examples, in ascending order.
-  private let sortedClasses: [(key: Int, value: [Int])]
-  /// Without an adjustment, a batch draws one of these groups for each of its examples.
-  private let groups: [[Int]]
-  let labels: LabelAdjuster?
+  private let groups: ExampleGroups
+  var labels: LabelAdjuster? { groups.labels }
   /// Memory for batches, which all workers of a process reuse while it is still in a cache.
   private static let pool = Mutex<[ImageBatch]>([])
 
@@ -35,15 +30,9 @@ struct NetworkGradientSource: GradientSource {
     self.publicExamples = publicExamples
     let share = share ?? Array(0..<dataset.count)
     ownCount = share.count
-    classes = Dictionary(grouping: share + Set(publicExamples).subtracting(share).sorted()) { Int(dataset.labels[$0]) }
-    sortedClasses = classes.sorted { $0.key < $1.key }
-    groups = balance == .classes || !publicExamples.isEmpty ? sortedClasses.map(\.value) : [share]
-    labels = LabelAdjuster(balance, hasPublicExamples: !publicExamples.isEmpty)
-    func counts(of indices: some Sequence<Int>) -> [Int] {
-      indices.reduce(into: Array(repeating: 0, count: model.classes)) { $0[Int(dataset.labels[$1])] += 1 }
+    groups = ExampleGroups(share, publicExamples: publicExamples, classes: model.classes, balance: balance) {
+      Int(dataset.labels[$0])
     }
-    labels?.count(
-      ClassCounts(own: counts(of: Set(share).subtracting(publicExamples)), public: counts(of: publicExamples)))
   }
 
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
@@ -60,19 +49,11 @@ struct NetworkGradientSource: GradientSource {
     return sample
   }
 
-  private func usualIndices(step: Int, draw: Int, work: WorkSize?) -> [Int] {
-    guard let adjustment = labels?.adjustment else {
-      return sampler.indices(from: groups, step: step, draw: draw, work: work)
-    }
-    let weights = sortedClasses.map { adjustment.weights[$0.key] * Double($0.value.count) }
-    return sampler.indices(from: sortedClasses.map(\.value), weights: weights, step: step, draw: draw, work: work)
-  }
-
   private func indices(step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws -> [Int] {
     func drawn(from examples: [Int]) -> [Int] { sampler.indices(from: [examples], step: step, draw: draw, work: work) }
     func drawn(ofClass label: Int?) throws -> [Int] {
-      guard let label else { return usualIndices(step: step, draw: draw, work: work) }
-      guard let examples = classes[label] else {
+      guard let label else { return groups.indices(by: sampler, step: step, draw: draw, work: work) }
+      guard let examples = groups.classes[label] else {
         throw Failure(description: "worker-\(sampler.worker) attacks the class \(label), but has no example of it")
       }
       return drawn(from: examples)

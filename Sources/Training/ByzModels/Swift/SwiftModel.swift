@@ -14,14 +14,16 @@ package struct SwiftModel: Sendable {
   private struct Description: Hashable {
     var version = 1
     var tensors: [ParameterShape] = []
+    var classes: [String] = []
 
-    /// The schema of Python models describes `tensors`.
+    /// The schema of Python models describes `tensors` and `classes`.
     static let fields = [
       FieldDeclaration<Self>.integer(
         "version", \.version, in: versions, scope: .shared,
         "The version of a Swift model, together with its `tensors`. A run records both in its directory. Default: "
           + "those of the executable."),
       FieldDeclaration<Self>("tensors", \.tensors, .tensors, scope: .shared),
+      FieldDeclaration<Self>("classes", \.classes, .classes, scope: .shared),
     ].map(\.inDigestAsYAML)
 
     var fields: [String] { Self.fields.yaml(of: self) }
@@ -29,9 +31,11 @@ package struct SwiftModel: Sendable {
 
   /// The model of this executable. A `FederatedApp` sets it before any topology is read.
   package static var compiled: (any TrainableModel)? {
-    get { compiledModel.withLock { $0 } }
+    get { guest ?? compiledModel.withLock { $0 } }
     set { compiledModel.withLock { $0 = newValue } }
   }
+  /// Takes the place of `compiled` while a library function reads a topology.
+  @TaskLocal package static var guest: (any TrainableModel)?
   private static let compiledModel = Mutex<(any TrainableModel)?>(nil)
   private static let versions = 1...NumberBounds.maxValue
 
@@ -59,12 +63,25 @@ package struct SwiftModel: Sendable {
       throw failure("version must be from 1 to \(versions.upperBound), not \(model.version)")
     }
     if let problem = model.tensors.problem() { throw failure("tensors \(problem)") }
+    if let classes = (model as? any TrainableClassifier)?.classes, Set(classes).count < max(2, classes.count) {
+      throw failure("classes must have at least two names, and none twice")
+    }
     for tensor in model.tensors {
       if tensor.fanIn < 1 { throw failure("the fanIn of '\(tensor.name)' must be at least 1, not \(tensor.fanIn)") }
       if tensor.isPlaceholder || tensor.name == "__metadata__" {
         throw failure("the name '\(tensor.name)' has a special meaning in model files; rename this tensor")
       }
     }
+  }
+
+  /// The workload of a valid `model`, without data.
+  package init(of model: any TrainableModel) {
+    self = SwiftModel(name: model.name, dataPath: "/").computed(by: model)
+  }
+
+  private init(name: String, dataPath: String) {
+    self.name = name
+    self.dataPath = dataPath
   }
 
   /// The same workload with the code of a valid `model`, which describes it unless the topology has done so.
@@ -77,7 +94,9 @@ package struct SwiftModel: Sendable {
 
   private static func description(of model: any TrainableModel) -> Description {
     // A topology does not record the fan-in, which only the code needs.
-    Description(version: model.version, tensors: model.tensors.map { ParameterShape($0.name, $0.shape, fanIn: 1) })
+    Description(
+      version: model.version, tensors: model.tensors.map { ParameterShape($0.name, $0.shape, fanIn: 1) },
+      classes: (model as? any TrainableClassifier)?.classes ?? [])
   }
 
   /// - Throws: unless this process has the code of the model that the topology names.
@@ -89,7 +108,9 @@ package struct SwiftModel: Sendable {
       throw failure("\(executableName) does not contain the model '\(name.shown())'; use the executable that does")
     }
     guard code.name == name else { throw failure("must be '\(code.name)', the model's name, not '\(name.shown())'") }
-    for (stated, own) in zip(description?.fields ?? [], Self.description(of: code).fields) where stated != own {
+    let absent = ["classes: []"]
+    for (stated, own) in zip(description.map { $0.fields + absent } ?? [], Self.description(of: code).fields + absent)
+    where stated != own {
       throw failure(
         "the topology has '\(stated.shown(atMost: 500))', but the code of '\(name)' has '\(own.shown(atMost: 500))'; "
           + "use the matching build, or start a new run from a topology without version and tensors")
@@ -107,6 +128,8 @@ extension SwiftModel: Hashable {
 extension SwiftModel: Workload {
   package var tensors: [ParameterShape] { description?.tensors ?? [] }
 
+  package var names: DataNames { DataNames(classes: description?.classes ?? []) }
+
   package var isDescribed: Bool { description != nil }
 
   package func described(seed: UInt64) throws -> SwiftModel { try computed(by: matchingCode()) }
@@ -118,7 +141,7 @@ extension SwiftModel: Workload {
   package func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
     try matchingCode().makeSource(
       for: Worker(index: worker, count: run.workers, directory: directory(in: run)),
-      sampler: BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch))
+      sampler: BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch), balance: run.training.balance)
   }
 
   package func evaluator(in run: WorkloadRun) throws -> any Evaluator {
@@ -154,13 +177,13 @@ extension SwiftModel: WorkloadKind, DataWorkload {
 
   package init?(namedIn model: Field) {
     guard let name = model["swift"].text() else { return nil }
-    self.name = name
-    dataPath = model.directory
+    self.init(name: name, dataPath: model.directory)
   }
 
   package mutating func complete(model: Field, data: Field) {
     if model["version"].value == nil, model["tensors"].value == nil {
       description = nil
+      model.refuse(["classes"], "has no effect without version and tensors; leave it out, since the code names them")
     } else {
       _ = model["version"].required("the version that has these tensors")
       let tensors = model["tensors"].required("the shapes of this version's tensors, by name")

@@ -14,11 +14,18 @@ extension TrainableModel {
     }
   }
 
-  func makeSource(for worker: Worker, sampler: BatchSampler) throws -> any GradientSource {
+  func makeSource(for worker: Worker, sampler: BatchSampler, balance: Balance) throws -> any GradientSource {
     try calling("trainingExamples(for:) of worker-\(worker.index)") {
       let examples = try trainingExamples(for: worker)
       guard !examples.isEmpty else { throw Failure(description: "returned no examples; a worker needs at least one") }
-      return SwiftGradients(model: self, examples: examples, sampler: sampler)
+      guard let classifier = self as? any TrainableClassifier else {
+        return SwiftGradients(model: self, examples: examples, sampler: sampler, groups: nil)
+      }
+      let labels = try classifier.labels(of: examples)
+      let groups = ExampleGroups(Array(examples.indices), classes: classifier.classes.count, balance: balance) {
+        labels[$0]
+      }
+      return SwiftGradients(model: self, examples: examples, sampler: sampler, groups: groups)
     }
   }
 
@@ -42,15 +49,24 @@ private struct SwiftGradients<Model: TrainableModel>: GradientSource {
   let model: Model
   let examples: [Model.Example]
   let sampler: BatchSampler
+  /// Nil unless the model is a classifier.
+  let groups: ExampleGroups?
+
+  var labels: LabelAdjuster? { groups?.labels }
 
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws -> GradientSample
   {
-    let indices = sampler.indices(below: examples.count, step: step, draw: draw, work: work)
-    let batch = Batch(examples: indices.map { examples[$0] }, seed: sampler.modelSeed(step: step, draw: draw))
+    let indices =
+      groups?.indices(by: sampler, step: step, draw: draw, work: work)
+      ?? sampler.indices(below: examples.count, step: step, draw: draw, work: work)
+    let batch = Batch(
+      examples: indices.map { examples[$0] }, seed: sampler.modelSeed(step: step, draw: draw),
+      logitOffsets: labels?.adjustment?.offsets ?? [])
     return try model.calling("gradient(at:for:)") {
       let gradient = try model.gradient(at: parameters.elements, for: batch)
       var sample = GradientSample(gradient: try model.vector(of: gradient.values), loss: gradient.loss)
       sample.trainingExamples = examples.count
+      labels?.complete(&sample)
       return sample
     }
   }

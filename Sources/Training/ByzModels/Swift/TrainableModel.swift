@@ -82,14 +82,19 @@ public struct Worker: Sendable {
 
 /// A mini-batch of one worker.
 public struct Batch<Example> {
-  /// Up to `training.batch` examples, and at least one. They are sampled uniformly with replacement.
+  /// Up to `training.batch` examples, and at least one. They are sampled with replacement, and uniformly unless a
+  /// classifier's labels are balanced.
   public let examples: [Example]
   /// A seed for random choices such as dropout. It differs between batches, and follows from the topology's seed, so
   /// it is not secret.
   public let seed: UInt64
+  /// For a ``TrainableClassifier`` whose labels are adjusted: what the cross-entropy must add to the logit of each
+  /// class. Otherwise it is empty. You need it only if you write the classifier's `gradient(at:for:)` yourself.
+  public let logitOffsets: [Float]
 
   /// Creates a batch, for a test of your model.
-  public init(examples: [Example], seed: UInt64 = 0) {
+  public init(examples: [Example], seed: UInt64 = 0, logitOffsets: [Float] = []) {
+    self.logitOffsets = logitOffsets
     self.examples = examples
     self.seed = seed
   }
