@@ -193,6 +193,15 @@ let fuzzer = Target.executableTarget(
 // SwiftPM compiles all tests, whichever of them will run. BYZSGD_TESTS=quick spares `scripts/test` the slow ones.
 let testTargets = Context.environment["BYZSGD_TESTS"] == "quick" ? quickTests : quickTests + slowTests
 
+let targets = modules + (Context.environment["BYZSGD_FUZZ"] == "1" ? [fuzzer] : testTargets)
+
+// Only continuous integration sets this. A new compiler's warnings must not keep users from building.
+if Context.environment["BYZSGD_STRICT"] == "1" {
+  for target in targets where target.type != .system {
+    target.swiftSettings = (target.swiftSettings ?? []) + [.treatAllWarnings(as: .error)]
+  }
+}
+
 let package = Package(
   name: "byzsgd",
   products: [
@@ -210,7 +219,7 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-system", from: "1.8.1"),
     .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
   ],
-  targets: modules + (Context.environment["BYZSGD_FUZZ"] == "1" ? [fuzzer] : testTargets),
+  targets: targets,
   swiftLanguageModes: [.v6],
   cxxLanguageStandard: .cxx17
 )

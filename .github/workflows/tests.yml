@@ -23,6 +23,12 @@ jobs:
           persist-credentials: false
       # The files belong to the runner's user, and the steps run as root.
       - run: git config --system safe.directory '*'
+      # Debian does not have it, and the lint needs it.
+      - run: |
+          scripts/setup curl ca-certificates
+          releases=https://github.com/rhysd/actionlint/releases/download
+          curl --fail --location "$releases/v1.7.12/actionlint_1.7.12_linux_amd64.tar.gz" |
+            tar --extract --gzip --directory /usr/local/bin actionlint
       - run: .ci/run
 
   arm:
