@@ -71,7 +71,7 @@ let runs =
     "ByzCrypto", "ByzTransport", "ByzTopology", "ByzPrograms", "ByzMetrics", "ByzRunStore", "ByzHistory", logging,
   ]
 let runtime = runs + ["ByzNode", "ByzSimulation"]
-let tools = runtime + ["ByzReport", "ByzSites", "ByzLaunch", "ByzSweep"]
+let tools = runtime + ["ByzReport", "ByzSites", "ByzLaunch", "ByzSweep", "ByzOperations"]
 
 let linking = "\(Context.packageDirectory)/Sources/Tools/ByzCAPI/Linking"
 
@@ -123,6 +123,7 @@ let modules: [Target] = [
   module("Sources/Tools/ByzSites", .cold, uses: runs + ["ByzReport"]),
   module("Sources/Tools/ByzLaunch", .cold, uses: runs + ["ByzReport", "ByzSites", "Yams"]),
   module("Sources/Tools/ByzSweep", .cold, uses: runs + ["ByzReport"]),
+  module("Sources/Tools/ByzOperations", .cold, uses: runtime + ["ByzReport", "ByzSites", "ByzLaunch"]),
   module("Sources/Tools/ByzCommands", .cold, uses: tools + [argumentParser]),
   module(
     "Sources/Tools/ByzCAPI", .hot, uses: machines + ["ByzAdversary"], exclude: ["Linking"],

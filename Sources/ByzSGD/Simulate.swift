@@ -1,5 +1,6 @@
 import ByzCommands
 import ByzModels
+import ByzOperations
 import ByzReport
 import ByzRunStore
 import ByzSimulation

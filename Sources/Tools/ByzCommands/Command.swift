@@ -68,9 +68,3 @@ extension ParsableCommand {
     throw ValidationError("\(ChunkHasher.variable) is '\(name.shown())'; with this build and CPU, it must be \(known)")
   }
 }
-
-/// Prints `text` on standard output, and returns the exit status of success.
-package func finish(printing text: String) throws -> Int32 {
-  try StandardOutput.write(Data(text.utf8))
-  return ExitStatus.completed
-}

@@ -9,12 +9,6 @@ import ByzTopology
 import Foundation
 
 extension CodeConsent {
-  /// - Throws: `UsageFailure` if no topology uses a file of `--code`. `path` is the file that they are from.
-  package func checkNeed(in topologies: [Topology], from path: String) throws {
-    let file = unusedFile(in: topologies)
-    try require(file == nil, "--code \(file ?? ""): \(path) does not name a Python file with this name")
-  }
-
   /// Reads a topology whose nodes will run. Checks that their files exist and may run, and finds out what is trained.
   /// This may start a Python program.
   ///
@@ -96,6 +90,18 @@ extension AdmittedTopology {
   /// Without `nodes`, other hosts get their Python files from here.
   package func prepare(running nodes: [NodeID]) throws -> Topology {
     try consent.prepare(path, running: { _ in nodes }, { topology })
+  }
+}
+
+extension CodeChoice {
+  /// Reads, admits and prepares a topology whose nodes all run in this process.
+  package func prepare(
+    _ path: String, overriding assignments: [String], faults: [String] = [], hasLauncher: Bool = false
+  ) throws -> Topology {
+    let (topology, consent) = try read(path, overriding: assignments, faults: faults)
+    var admission = try Admission(path, choice: sandbox)
+    admission.hasLauncher = hasLauncher
+    return try admission.confine(topology, by: consent).prepare(running: topology.quorums.nodeIDs)
   }
 }
 

@@ -11,6 +11,9 @@ package struct SandboxChoice: Codable {
 
   package init() {}
 
+  /// The flag that a later command for the same run needs again.
+  package var arguments: [String] { sandbox.map { [$0 ? "--sandbox" : "--no-sandbox"] } ?? [] }
+
   package static var inherited: SandboxChoice? {
     ProcessInfo.processInfo.environment[variable].flatMap { try? JSON.value(Self.self, in: Data($0.utf8)) }
   }

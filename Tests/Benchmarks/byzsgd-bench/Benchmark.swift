@@ -2,6 +2,7 @@ import ArgumentParser
 import ByzAggregation
 import ByzCommands
 import ByzPythonBridge
+import ByzSites
 import ByzSystem
 import ByzTopology
 import Foundation
@@ -20,7 +21,7 @@ struct BenchTopology: ParsableArguments {
   /// - Throws: `UsageFailure` if there are too few steps to measure their time.
   func readSteps() throws -> Topology {
     try fields.checkForRealRun()
-    let topology = try code.prepare(self.topology, overriding: ["faults={}"] + fields.assignments)
+    let topology = try code.choice().prepare(self.topology, overriding: ["faults={}"] + fields.assignments)
     try require(topology.training.steps > 1, "training.steps: must be at least 2 to measure a step")
     return topology
   }

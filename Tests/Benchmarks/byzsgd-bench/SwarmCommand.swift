@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzCommands
+import ByzOperations
 import ByzSwarm
 import ByzSystem
 import Foundation

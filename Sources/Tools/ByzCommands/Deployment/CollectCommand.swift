@@ -1,6 +1,7 @@
 import ByzHistory
 import ArgumentParser
 import ByzLaunch
+import ByzOperations
 import ByzRunStore
 import ByzSystem
 import ByzText
@@ -64,14 +65,14 @@ struct CollectCommand: Command {
     try require(!kubernetes || !terminal.json, "--json prints a summary, and --kubernetes makes none; omit --json")
     try require(!kubernetes || !trusted, "--trusted is only for run directories")
     let topology = try readTopology()
-    let directory = try destination.directory(for: topology)
+    let directory = try destination.choice.directory(for: topology)
     if kubernetes { return try copyFromCluster(topology, to: directory) }
-    let display = terminal.display(for: topology)
+    let display = terminal.output.display(for: topology)
     let sources = try directories.map { try source($0, in: topology) }
     let collection = try checkingUsage {
       try RunCollection(topology, from: sources, into: directory, display: display)
     }
-    return try terminal.report(collection.run(), directory)
+    return try terminal.output.report(collection.run(), directory)
   }
 
   /// The user's topology, in which omitted fields have the values with which the nodes ran.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzModels
+import ByzOperations
 import ByzProtocol
 import ByzPythonBridge
 import ByzSystem

@@ -1,3 +1,4 @@
+import ByzOperations
 import ByzSystem
 import ByzSites
 import ByzPrograms
@@ -77,7 +78,8 @@ struct ManifestsCommand: Command {
     if let problem = described.signatureProblem ?? described.programProblem {
       throw UsageFailure(description: "\(path): \(problem)")
     }
-    let consent = try code.consent(beside: path, assignments: overrides.fields.assignments, faults: overrides.faults)
+    let consent = try code.choice().consent(
+      beside: path, assignments: overrides.fields.assignments, faults: overrides.faults)
     try consent.checkNeed(in: [described], from: path)
     let nodes = try checkingUsage(of: path) { try described.nodes(ofSite: site) }
     let admission = try Admission(path, code.sandbox, site: site, keys: keys)

@@ -1,12 +1,7 @@
 import ArgumentParser
-import ByzCrypto
 import ByzLaunch
-import ByzProtocol
-import ByzRunStore
-import ByzSystem
+import ByzOperations
 import ByzText
-import ByzTopology
-import Foundation
 
 extension RemoteShell.Kind: ExpressibleByArgument {}
 
@@ -41,42 +36,8 @@ struct RemoteShellOptions: ParsableArguments {
     help: ArgumentHelp("Over Slurm: options for srun on each host, in shell syntax.", valueName: "options"))
   var srun: String?
 
-  func program(over kind: RemoteShell.Kind) throws -> HostProgram {
-    let shell = kind == .ssh ? RemoteShell.ssh(command: ssh ?? "ssh") : .slurm(options: srun ?? "")
-    guard program == nil && kind == .ssh else { return HostProgram(at: try program ?? runningProgram(), over: shell) }
-    return HostProgram(at: executableName, copying: try ProgramBundle.make(of: runningProgram()), over: shell)
-  }
-
-  /// Takes missing options from this user's launch of `record`.
-  ///
-  /// - Throws: `UsageFailure` if the run is in another directory on the hosts. The record alone must not choose it:
-  ///   hosts execute what they find there.
-  func completed(for record: LaunchRecord) throws -> RemoteShellOptions {
-    let previous = try RemoteShellSettings.saved(for: record)
-    var options = self
-    options.ssh = ssh ?? previous?.ssh
-    options.program = program ?? previous?.program
-    options.slurm = slurm ?? previous?.slurm
-    options.srun = srun ?? previous?.srun
-    options.hostDirectory = hostDirectory ?? previous?.hostDirectory
-    try require(
-      options.hostDirectory == record.parent,
-      record.parent.map { "the run was launched with --host-directory \($0.sanitized.shellQuoted); pass that again" }
-        ?? "--host-directory: the run is in the home directories of its hosts, and cannot be moved; omit the option")
-    return options
-  }
-
-  /// Saves the options for later commands. On failure, users have to pass them again.
-  func remember(for record: LaunchRecord, of topology: Topology) {
-    try? RemoteShellSettings(ssh: ssh, program: program, slurm: slurm, srun: srun, hostDirectory: hostDirectory)
-      .remember(for: record, of: topology)
-  }
-
-  /// The options in shell syntax, each after a space.
-  var argumentsText: String {
-    [("--ssh", ssh), ("--program", program), ("--host-directory", hostDirectory)].map { name, value in
-      value.map { " \(name) \($0.shellQuoted)" } ?? ""
-    }.joined()
+  var settings: RemoteShellSettings {
+    RemoteShellSettings(ssh: ssh, program: program, slurm: slurm, srun: srun, hostDirectory: hostDirectory)
   }
 }
 
@@ -129,47 +90,15 @@ struct HostOptions: ParsableArguments {
     if let hostCount, hostCount < 1 { throw ValidationError("--hosts must be at least 1") }
   }
 
-  func keyDirectory(for path: String) -> KeyDirectory {
-    KeyDirectory(path: RunDirectory.absolute(keys ?? KeyDirectory.beside(topology: path).path))
-  }
-
-  /// The nodes' secret keys; none if links are not protected.
-  ///
-  /// - Parameter directory: nil for `keyDirectory(for:)`.
-  /// - Throws: `UsageFailure` that names all missing and wrong keys.
-  func readKeys(of topology: Topology, at path: String, in directory: KeyDirectory? = nil) throws -> [NodeID: SecretKey]
-  {
-    guard topology.security == .curve else {
-      try require(
-        keys == nil,
-        "--keys: the links of \(path) are not protected by keys; add keys with \(executableName) keys, or omit --keys"
-      )
-      return [:]
-    }
-    let directory = directory ?? keyDirectory(for: path)
-    try require(
-      !directory.isOfSite,
-      "\(directory.path) has the keys of one site, which are only for the terms that it has accepted; start its nodes "
-        + "with \(executableName) accept --launch or \(executableName) node")
-    var found: [NodeID: SecretKey] = [:]
-    var problems: [String] = []
-    for node in topology.quorums.nodeIDs {
-      do { found[node] = try directory.key(of: node, in: topology, at: path) } catch { problems.append("\(error)") }
-    }
-    try require(problems.isEmpty, problems.joined(separator: "\n"))
-    return found
-  }
-}
-
-extension KeyDirectory {
-  /// Makes the keys that `nodes` lack here, and returns the public keys of all.
-  func makeSecretKeys(of nodes: [NodeID]) throws -> [NodeID: PublicKey] {
-    let keys = try nodes.map { try holdsSecretKey(of: "\($0)") ? secretKey(of: "\($0)") : makeSecretKey(of: "\($0)") }
-    return Dictionary(uniqueKeysWithValues: zip(nodes, keys.map(\.publicKey)))
-  }
-
-  /// - Throws: also if `topology`, the file at `path`, lists another public key for `node`.
-  func key(of node: NodeID, in topology: Topology, at path: String) throws -> SecretKey {
-    try checkingUsage { try secretKey(of: node, matching: topology.publicKeys[node], in: path) }
+  var request: HostRequest {
+    var request = HostRequest()
+    request.keys = keys
+    request.reach = reach.settings
+    request.detach = detach
+    request.dryRun = dryRun
+    request.port = port
+    request.hostCount = hostCount
+    request.script = script
+    return request
   }
 }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ByzOperations
 import ByzSystem
 import ByzText
 
@@ -34,8 +35,17 @@ struct LaunchOptions: ParsableArguments {
   @Flag(help: .private)
   var suggestNext = false
 
-  /// The values of `--set`, and what follows `--`.
-  var assignments: [String] { overrides.fields.assignments + arguments.assignments }
+  func request() throws -> LaunchRequest {
+    try overrides.fields.checkForRealRun()
+    var request = LaunchRequest(code: try code.choice(), terminal: terminal.output, views: views.live)
+    request.assignments = overrides.fields.assignments + arguments.assignments
+    request.faults = overrides.faults
+    request.hosts = hosts.request
+    request.metrics = monitoring.metrics
+    request.noRestart = noRestart
+    request.suggestNext = suggestNext
+    return request
+  }
 
   func validate() throws {
     guard hosts.detach else { return }

@@ -21,9 +21,6 @@ package struct SandboxOptions: ParsableArguments {
 
   package init() {}
 
-  /// The flag that a later command for the same run needs again.
-  package var arguments: [String] { sandbox.map { [$0 ? "--sandbox" : "--no-sandbox"] } ?? [] }
-
   /// These options, added to those of the command that has started this one.
   func choice() throws -> SandboxChoice {
     var choice = SandboxChoice.inherited ?? SandboxChoice()

@@ -1,3 +1,4 @@
+import ByzOperations
 import ByzSites
 import ArgumentParser
 import ByzLaunch
@@ -31,7 +32,7 @@ struct DescribeCommand: Command {
 
   func perform() throws -> Int32 {
     let draft = try checkingUsage { try TopologyDraft(file: topology) }
-    let consent = try code.consent(beside: topology, assignments: fields.assignments)
+    let consent = try code.choice().consent(beside: topology, assignments: fields.assignments)
     let running = try checkingUsage {
       let assignments = fields.assignments + arguments.assignments
       let read = try TopologyDraft(yaml: draft.text, file: topology, overriding: assignments).topology

@@ -1,3 +1,4 @@
+import ByzOperations
 import ByzPrograms
 import ArgumentParser
 import ByzModels

@@ -1,3 +1,4 @@
+import ByzOperations
 import ByzSites
 import ByzPrograms
 import ByzAggregation

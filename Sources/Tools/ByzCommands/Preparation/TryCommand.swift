@@ -1,3 +1,4 @@
+import ByzOperations
 import ByzSites
 import ByzHistory
 import ByzPrograms
@@ -75,8 +76,12 @@ struct TryCommand: Command {
     // If the program misses a file, its error then names the options of this command.
     setenv("BYZSGD_TRY", "1", 1)
     let display = Display(isQuiet: terminal.quiet)
-    let (topology, length) = try compiled.map { (try prepare($0), nil) } ?? prepare()
-    let directory = try destination.directory(for: topology)
+    var trial = SingleWorkerTrial(
+      of: program, assignments: fields.assignments + arguments.assignments, sandbox: try sandbox.choice())
+    trial.data = data
+    trial.testData = testData
+    let (topology, length) = try compiled.map { (try trial.prepare($0), nil) } ?? trial.prepare()
+    let directory = try destination.choice.directory(for: topology)
     display.show("\(program) trains \(topology.model.trainedText)")
     if let length { display.show("\(length.sentence); trying \(topology.training.steps) steps") }
     let start = ContinuousClock.now
@@ -87,7 +92,7 @@ struct TryCommand: Command {
     // A program can still fail after the last step.
     let hasWorked = summary.outcome == .completed && summary.lost.isEmpty
     if terminal.json {
-      let status = try terminal.report(summary, directory)
+      let status = try terminal.output.report(summary, directory)
       return status == ExitStatus.completed && (rise != nil || !hasWorked) ? ExitStatus.failed : status
     }
     guard hasWorked else {
@@ -123,61 +128,4 @@ struct TryCommand: Command {
     guard let validation = summary.validations.first?.result else { return "no result on test or validation data" }
     return "\(validation.text(naming: summary.classes ?? [])) on the validation data"
   }
-
-  /// A topology with one server and one worker, whose section `model` has the field `model`.
-  private func readTopology(named name: String, model: String, serverData: String?, defaultData: String) throws
-    -> Topology
-  {
-    // The common data directory is that of the server.
-    let workerPath = (data.map(RunDirectory.absolute) ?? defaultData).yamlScalar
-    let workers = data == serverData ? "count: 1" : "nodes: [{id: worker-0, data: \(workerPath)}]"
-    let text = """
-      name: \(RunName.isGood(name) ? name : "try")
-      model: {\(model)}
-      data: {path: \((serverData.map(RunDirectory.absolute) ?? defaultData).yamlScalar)}
-      servers: {count: 1, byzantine: 0}
-      workers: {\(workers), byzantine: 0}
-      """
-    return try checkingUsage {
-      try Topology(yaml: text, file: program, overriding: fields.assignments + arguments.assignments)
-    }
-  }
-
-  private func prepare(_ model: any TrainableModel) throws -> Topology {
-    let given = try readTopology(
-      named: model.name, model: "swift: \(model.name.yamlScalar)", serverData: testData ?? data,
-      defaultData: FileManager.default.currentDirectoryPath)
-    try Admission(program, sandbox).checkSwiftModel(of: given, for: given.quorums.nodeIDs)
-    try requireSimulable(given, at: nil)
-    return try CodeConsent(beside: nil, files: []).prepare(program, running: \.quorums.nodeIDs) { given }
-  }
-
-  /// The described topology, and for a script its length alone. The run has that length unless the user has set one.
-  private func prepare() throws -> (Topology, ScriptLength?) {
-    let source = ProgramSource(named: RunDirectory.absolute(program))
-    let path = source.path
-    let isApp = source.isFlowerApp
-    try require(!isApp || testData == nil, "--test-data: a Flower app finds all its files in the directory of --data")
-    let given = try readTopology(
-      named: runName(ofProgram: path), model: "\(source.key): \(path.yamlScalar)", serverData: isApp ? data : testData,
-      defaultData: source.directory)
-    var admission = try Admission(path, sandbox)
-    admission.namedPaths = [data, testData].compactMap { $0.map(RunDirectory.absolute) }
-    try admission.confine(
-      given, for: given.quorums.nodeIDs,
-      reading: given.programData(of: testData == nil ? [.worker(0)] : given.quorums.nodeIDs))
-    var topology = try CodeConsent(beside: nil, files: [path]).prepare(program, running: \.quorums.nodeIDs) {
-      given.with { if !isApp { $0.leftToProgram.remove(.steps) } }
-    }
-    // An app has had its dry run by now.
-    let length = try isApp ? nil : ScriptLength(in: topology, noting: note)
-    if !given.knowsSteps, let steps = length?.steps { topology.setSteps(steps) }
-    try requireSimulable(topology, at: nil)
-    return (topology, length)
-  }
-}
-
-/// The name of the program at the absolute `path` without its extension, or that of an app's directory.
-func runName(ofProgram path: String) -> String {
-  URL(filePath: path).deletingPathExtension().lastPathComponent
 }

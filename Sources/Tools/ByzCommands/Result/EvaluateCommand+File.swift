@@ -1,4 +1,5 @@
 import ByzLaunch
+import ByzOperations
 import ByzSystem
 import ByzSites
 import ByzModels
@@ -41,7 +42,7 @@ extension EvaluateCommand {
   }
 
   /// The node of `--node`, whose data are meant; nil without that option.
-  func ownNodes(in topology: Topology) throws -> [NodeID]? { try choice.trustedNodes(ofSite: nil, in: topology) }
+  func ownNodes(in topology: Topology) throws -> [NodeID]? { try choice.query.trustedNodes(ofSite: nil, in: topology) }
 
   /// The topology in the file `path`, or one with a single worker for the program `path`.
   private func topology(at path: String, seed: UInt64) throws -> Topology {
@@ -57,7 +58,7 @@ extension EvaluateCommand {
     let text = try path.hasSuffix(".py") || isApp ? alone : TopologyFile(path: path).text()
     var topology = try withNamedData(Topology(yaml: text, file: path, overriding: settings))
     topology.initialModel = RunDirectory.absolute(model)
-    let consent = try code.consent(beside: isApp ? program.mainFiles[0] : path, assignments: [])
+    let consent = try code.choice().consent(beside: isApp ? program.mainFiles[0] : path, assignments: [])
     try consent.checkNeed(in: [topology], from: path)
     // Of all code that the topology names, only the program runs.
     let honest = try consent.permit(topology.with { $0.faults = [:] }, for: topology.quorums.workerIDs, from: path)

@@ -1,6 +1,7 @@
 import ByzHistory
 import ArgumentParser
 import ByzModels
+import ByzOperations
 import ByzProtocol
 import ByzPythonBridge
 import ByzReport
@@ -99,7 +100,7 @@ struct EvaluateCommand: Command {
 
   private func evaluateRun() throws -> Int32 {
     try require(code.files.isEmpty, "--code: name the program after the run directory instead")
-    var found = try choice.model(inRun: model)
+    var found = try choice.query.model(inRun: model)
     try require(
       !compareAlone || !(found.topology.model is SwiftModel), "--compare-alone: a Swift model has no validation data")
     try require(
@@ -137,14 +138,14 @@ struct EvaluateCommand: Command {
   private func measure(_ found: ChosenModel) throws -> [ModelMeasurement] {
     var topology = found.topology
     if topology.model.hasProcess || program != nil {
-      var admission = try choice.admission(for: found, code.sandbox)
+      var admission = try choice.query.admission(for: found, code.sandbox.choice())
       admission.namedPaths = [dataPath].compactMap(\.self)
       let data = programData(in: topology, of: found.trustedNodes)
       topology = topology.computing(with: try found.program(at: program, reading: data, admission))
     } else if topology.model is SwiftModel {
       // Without own nodes, it reads the common data.
       let reading = found.trustedNodes == nil ? topology.with { $0.nodes = [:] } : topology
-      try choice.admission(for: found, code.sandbox)
+      try choice.query.admission(for: found, code.sandbox.choice())
         .checkSwiftModel(of: reading, for: found.trustedNodes ?? topology.quorums.serverIDs)
     }
     let evaluator = ModelEvaluator(

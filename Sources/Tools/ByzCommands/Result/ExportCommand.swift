@@ -1,3 +1,4 @@
+import ByzOperations
 import ByzSystem
 import ByzPrograms
 import ArgumentParser
@@ -68,7 +69,7 @@ struct ExportCommand: Command {
         "note: the hosts may have a newer model than this directory; launch fetches it while it runs, and so does: "
           + "\(executableName) follow \(run.run.shellQuoted)")
     }
-    let model = try choice.model(inRun: run.run)
+    let model = try choice.query.model(inRun: run.run)
     try require(
       program == nil || !model.topology.model.hasOwnRounds,
       "a Flower app has nothing to add to its arrays; use: "
@@ -76,7 +77,7 @@ struct ExportCommand: Command {
     )
     try require(model.step > 0, "\(run.run) has only the untrained model of step 0; see its logs, and resume the run")
     var export = ModelExport(model: model)
-    export.program = try program.map { try ($0, choice.admission(for: model, sandbox)) }
+    export.program = try program.map { try ($0, choice.query.admission(for: model, sandbox.choice())) }
     export.program?.admission.isForExport = true
     if local {
       let nodes = model.trustedNodes ?? model.topology.quorums.nodeIDs

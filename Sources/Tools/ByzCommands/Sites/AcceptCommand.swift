@@ -1,3 +1,4 @@
+import ByzOperations
 import ByzSites
 import ByzPrograms
 import ArgumentParser
@@ -122,7 +123,7 @@ struct AcceptCommand: Command {
     }
     try membership.unpack(proposal, for: topology)
     if isNew || membership.choices != earlierChoices, !noTrial {
-      try say(tryProgram(of: topology, in: membership, admission))
+      try say(membership.tryProgram(of: topology, from: file, admission))
     }
     let publicKeys = try checkingUsage { try membership.accept(proposal, as: topology) }
     try admission.storeGrants()
@@ -137,7 +138,11 @@ struct AcceptCommand: Command {
       return ExitStatus.completed
     }
     try require(keyless.isEmpty, "\(file) is accepted, but cannot be launched until \(next)")
-    return try launch(proposal, in: membership, after: condition)
+    var request = LaunchRequest(
+      code: CodeChoice(sandbox: try sandbox.choice()), terminal: terminal.output, views: views.live)
+    request.metrics = monitoring.metrics
+    request.noRestart = start.noRestart
+    return try membership.launch(proposal, after: condition, within: start.wait.map { .seconds($0) }, request)
   }
 
   /// Accepting a proposal gives up the previous one, so all that could prevent its launch is checked before.
@@ -145,9 +150,7 @@ struct AcceptCommand: Command {
     if start.launch { _ = try checkingUsage(membership.servingProcesses) }
     let missing = membership.choices.dataPaths.first { !isDirectory($0) }
     try require(missing == nil || noTrial, "--data: there is no directory \(missing ?? "")")
-    guard let run = try StoppedRun(ifAnyIn: membership.run(of: proposal)) else { return }
-    try checkContinuation(ofSites: run.topology, to: topology)
-    try run.checkSteps(of: topology)
+    try membership.checkContinuation(by: proposal, as: topology)
   }
 
   // MARK: - The question
@@ -217,44 +220,5 @@ struct AcceptCommand: Command {
     let text = lines.map { $0.sanitized(atMost: .max) }.joined(separator: "\n")
     if terminal.json { return note(text) }
     try StandardOutput.write(Data("\(text)\n".utf8))
-  }
-
-  // MARK: - The run
-
-  private func launch(_ proposal: Proposal, in membership: Membership, after condition: StartCondition) throws -> Int32
-  {
-    let hasStarted = try membership.hasStarted(proposal)
-    try checkingUsage { try membership.claim(ending: hasStarted ? [] : membership.servingProcesses()) }
-    var options = try LaunchOptions.parse([])
-    options.terminal = terminal
-    options.views = views
-    options.monitoring = monitoring
-    options.noRestart = start.noRestart
-    options.code.sandbox = sandbox
-    let directory = membership.run(of: proposal)
-    let previous = try StoppedRun(ifAnyIn: directory)
-    // A service would repeat it for ever.
-    try require(
-      !hasStarted || directory.readSummary()?.outcome != .diverged,
-      "the model of the run \(proposal.runID) has diverged; it needs a new proposal")
-    let path = membership.topologyPath
-    if let summary = try previous?.completedSummary(for: options.overrides.read(path), options) {
-      return try terminal.report(summary, directory)
-    }
-    let destination = try RunDirectoryOption.parse(["--run-directory", directory.path])
-    var launch = RunLaunch(
-      topologyPath: path, start: previous.map { .stopped($0) } ?? .new(destination), shell: nil, options: options,
-      site: membership.choices.site)
-    if !hasStarted, try condition.needsOthers(than: proposal.topology.nodes(ofSite: membership.choices.site)) {
-      launch.wait = RunLaunch.Wait(condition: condition, limit: start.wait.map { .seconds($0) })
-    }
-    return try launch.run()
-  }
-}
-
-extension StoppedRun {
-  fileprivate init?(ifAnyIn directory: RunDirectory) throws {
-    guard access(directory.topology, F_OK) == 0 else { return nil }
-    try self.init(in: directory)
   }
 }

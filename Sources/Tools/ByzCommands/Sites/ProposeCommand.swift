@@ -1,3 +1,4 @@
+import ByzOperations
 import ByzSites
 import ArgumentParser
 import ByzLaunch
@@ -81,7 +82,7 @@ struct ProposeCommand: Command {
     let read = try checkingUsage {
       try TopologyDraft(file: topology, overriding: assignments, assuming: defaults).topology
     }
-    let consent = try code.consent(beside: topology, assignments: assignments)
+    let consent = try code.choice().consent(beside: topology, assignments: assignments)
     try consent.checkNeed(in: [read], from: topology)
     let permitted = try checkingUsage { try consent.permit(read, from: topology) }
     let nodes = read.quorums.nodeIDs
@@ -107,14 +108,4 @@ extension Proposal {
   var subject: String { continuesRun ? "to continue the run \(runID)" : "the new run \(runID)" }
 
   var fingerprintLine: String { "fingerprint: \(Terms.grouped(fingerprint))" }
-}
-
-/// - Throws: `UsageFailure` if sites that have run `previous` cannot continue that run with `next`.
-func checkContinuation(ofSites previous: Topology, to next: Topology) throws {
-  let isSameModel = next.seed == previous.seed && next.model.tensors == previous.model.tensors
-  let problem =
-    isSameModel
-    ? MemberChange(from: previous, to: next, usesHosts: false, isOfOneSite: true)?.problem
-    : "its seed and the shapes of its model must stay the same"
-  try require(problem == nil, "the run \(previous.runName) cannot continue like this: \(problem ?? "")")
 }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzLaunch
 import ByzModels
+import ByzOperations
 import ByzReport
 import ByzRunStore
 import ByzSweep
@@ -83,7 +84,7 @@ struct AttackCommand: Command {
       plan, by: minAccuracy != nil ? .accuracy : maxLoss != nil ? .loss : nil,
       jobs: jobs ?? HostLimits.current.processors,
       directory: checkingUsage { try SweepDirectory(path: path) }, executable: runningProgram(),
-      display: terminal.display(for: honest))
+      display: terminal.output.display(for: honest))
     guard let cases = try search.run() else {
       note("interrupted; repeat the command to continue")
       return ExitStatus.interrupted
@@ -112,7 +113,7 @@ struct AttackCommand: Command {
     let rules = Self.items(of: rules)
     let defences = try Defence.all(of: rules, with: settings.map(Self.comparedField))
     let chosen = try chosenAttacks()
-    let consent = rules.reduce(try code.consent(beside: topology, assignments: fields.assignments)) {
+    let consent = rules.reduce(try code.choice().consent(beside: topology, assignments: fields.assignments)) {
       $0.adding(optionsOf: topology, assignments: ["training.aggregation=\($1)"])
     }
     var source = AttackPlan.Source(

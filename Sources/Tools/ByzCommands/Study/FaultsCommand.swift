@@ -1,3 +1,4 @@
+import ByzOperations
 import ByzSystem
 import ArgumentParser
 import ByzAdversary

@@ -1,5 +1,6 @@
 import ByzHistory
 import ArgumentParser
+import ByzOperations
 import ByzReport
 import ByzRunStore
 import ByzSimulation
@@ -44,12 +45,12 @@ struct SimulateCommand: Command {
     launcher.endWithParent()
     let path = self.topology
     try require(!trace || !terminal.json, "--trace cannot be combined with --json")
-    let topology = try code.prepare(
+    let topology = try code.choice().prepare(
       path, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults,
       hasLauncher: launcher.launchedBy != nil)
     try requireSimulable(topology, at: path)
-    let directory = try destination.directory(for: topology)
-    let display = terminal.displayAtStart(of: topology, isQuiet: trace)
+    let directory = try destination.choice.directory(for: topology)
+    let display = terminal.output.displayAtStart(of: topology, isQuiet: trace)
     if topology.model.loop.needsOwnProcess {
       display.show(
         "the program has its own training loop: each of the \(topology.quorums.workers.count) workers needs a Python "
@@ -59,7 +60,7 @@ struct SimulateCommand: Command {
     let summary = try simulateInTerminal(
       topology, directory: directory, display: display,
       trace: trace ? { try StandardOutput.write(Data("\($0)\n".utf8)) } : nil)
-    return try terminal.report(summary, directory)
+    return try terminal.output.report(summary, directory)
   }
 }
 

@@ -1,3 +1,4 @@
+import ByzOperations
 import ByzSites
 import ArgumentParser
 import ByzLaunch
@@ -100,7 +101,8 @@ struct SweepCommand: Command {
         try require(
           idle == nil, "\(path): axes.\(idle ?? ""): this is for simulated runs; omit --processes, or remove the axis")
       }
-      let consent = try code.consent(beside: path, optionsOf: grid.topologyPath, assignments: fields.assignments)
+      let consent = try code.choice().consent(
+        beside: path, optionsOf: grid.topologyPath, assignments: fields.assignments)
       let combinations = try grid.combinations(runningBy: consent)
       let topologies = combinations.compactMap { try? $0.topology.get() }
       // With --only, a file of --code may be for other combinations.

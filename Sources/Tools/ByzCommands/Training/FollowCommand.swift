@@ -1,6 +1,7 @@
 import ByzHistory
 import ArgumentParser
 import ByzLaunch
+import ByzOperations
 import ByzRunStore
 import ByzSystem
 import ByzText
@@ -53,12 +54,12 @@ struct FollowCommand: Command {
       reach.ssh == nil || record.shell == .ssh,
       "--ssh: this run was launched over \(record.shell.rawValue)")
     let display = Display(isQuiet: terminal.quiet)
-    let options = try reach.completed(for: record)
+    let options = try reach.settings.completed(for: record)
     func nodeGroup(_ record: LaunchRecord) throws -> RemoteNodes {
       try RemoteNodes(topology, in: directory, record, program: options.program(over: record.shell), display: display)
     }
-    func report(_ summary: RunSummary) throws { _ = try terminal.report(summary, directory) }
-    let summary = try views.showing(topology, in: directory, display) { () -> RunSummary? in
+    func report(_ summary: RunSummary) throws { _ = try terminal.output.report(summary, directory) }
+    let summary = try views.live.showing(topology, in: directory, display) { () -> RunSummary? in
       if let summary = directory.finalSummary(of: topology) {
         try report(summary)
         return summary

@@ -3,6 +3,7 @@ import ArgumentParser
 import ByzAdversary
 import ByzLaunch
 import ByzNumerics
+import ByzOperations
 import ByzProtocol
 import ByzReport
 import ByzRunStore

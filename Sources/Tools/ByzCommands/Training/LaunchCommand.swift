@@ -1,8 +1,10 @@
+import ByzOperations
 import ByzSystem
 import ArgumentParser
 import ByzLaunch
 import ByzRunStore
 import ByzText
+import ByzTopology
 
 struct LaunchCommand: Command {
   static let configuration = CommandConfiguration(
@@ -55,13 +57,22 @@ struct LaunchCommand: Command {
       let directory = RunDirectory(path: RunDirectory.absolute(path))
       if Allocation.isRequeued && directory.hasLaunchRecord {
         note("the job was requeued: resuming the run in \(path)")
-        return try StoppedRun(in: directory).resume(with: topology, options)
+        return try StoppedRun(in: directory).resume(with: topology, options.request())
       }
       destination.runDirectory = path
     }
-    return try RunLaunch(
-      topologyPath: topology, start: .new(destination), shell: over, options: options,
-      isPartOfSweep: launcher.launchedBy != nil
-    ).run()
+    return try RunLaunch.launch(
+      topology, in: destination.choice, over: over, options.request(), isPartOfSweep: launcher.launchedBy != nil)
+  }
+
+  /// The run directory of this command in a job of Slurm, which is the same when the job is requeued; nil if there is
+  /// no such directory.
+  private func directoryOfJob() throws -> String? {
+    guard over == .slurm, !options.hosts.script, let job = Allocation.job else { return nil }
+    if let path = destination.runDirectory { return path }
+    // A job may launch several runs.
+    let command = sha256(of: programArguments.dropFirst().joined(separator: "\0")).hexadecimal.prefix(6)
+    let path = "runs/\(try options.overrides.read(topology).name)-job-\(job)-\(command)"
+    return try Allocation.isRequeued || RunDirectory.isUnused(path) ? path : nil
   }
 }

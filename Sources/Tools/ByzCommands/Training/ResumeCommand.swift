@@ -1,5 +1,8 @@
 import ArgumentParser
+import ByzLaunch
+import ByzOperations
 import ByzRunStore
+import ByzSystem
 import ByzText
 
 struct ResumeCommand: Command {
@@ -42,6 +45,7 @@ struct ResumeCommand: Command {
   func perform() throws -> Int32 {
     var stopped = try StoppedRun(in: RunDirectory(path: RunDirectory.absolute(run.run)))
     stopped.startsAnew = fromStart
-    return try stopped.resume(with: topology, options)
+    try checkingUsage { try options.hosts.check(over: stopped.record?.shell) }
+    return try stopped.resume(with: topology, options.request())
   }
 }

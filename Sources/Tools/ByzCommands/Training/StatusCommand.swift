@@ -1,5 +1,6 @@
 import ByzHistory
 import ArgumentParser
+import ByzOperations
 import ByzReport
 import ByzRunStore
 import ByzSystem

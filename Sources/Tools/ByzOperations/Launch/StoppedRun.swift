@@ -8,34 +8,31 @@ import ByzText
 import ByzTopology
 
 /// A run that is to be resumed, as its directory describes it.
-struct StoppedRun {
+package struct StoppedRun {
   let directory: RunDirectory
   /// The topology with which it has run so far.
   let topology: Topology
   /// Nil if its nodes ran on this host.
-  let record: LaunchRecord?
+  package let record: LaunchRecord?
   /// Whether the user has asked to begin at step 0 again.
-  var startsAnew = false
+  package var startsAnew = false
 
-  init(in directory: RunDirectory) throws {
+  package init(in directory: RunDirectory) throws {
     self.directory = directory
     topology = try checkingUsage { try directory.readTopology() }
     record = try directory.hasLaunchRecord ? directory.readLaunchRecord() : nil
   }
 
   /// - Parameter path: the topology with which the run continues; nil for its own.
-  func resume(with path: String?, _ options: LaunchOptions) throws -> Int32 {
+  package func resume(with path: String?, _ options: LaunchRequest) throws -> Int32 {
     try require(!directory.hasProposal, "this is one site's part of a run; \(directory.howToResumeSite)")
     try require(
       !startsAnew || record == nil && directory.site == nil,
       "--from-start is only for a run on this host; launch a new run instead")
-    try checkingUsage { try options.hosts.check(over: record?.shell) }
-    let overrides = options.overrides
-    try overrides.fields.checkForRealRun()
     let wanted =
-      try path.map { try overrides.read($0, assuming: topology.keptFields) }
+      try path.map { try options.read($0, assuming: topology.keptFields) }
       ?? checkingUsage {
-        try directory.readTopology(overriding: self.overrides(with: options.assignments), faults: overrides.faults)
+        try directory.readTopology(overriding: self.overrides(with: options.assignments), faults: options.faults)
       }
     // The model of a new topology may be unknown until its program has run.
     if wanted.isDescribed { try checkContinuation(with: wanted) }
@@ -66,7 +63,7 @@ struct StoppedRun {
   /// The summary of the run; nil unless it has completed all steps, and still has its result. Repairs that if it can.
   ///
   /// - Throws: `UsageFailure` if the run is past the last step of `wanted`.
-  func completedSummary(for wanted: Topology, _ options: LaunchOptions) throws -> RunSummary? {
+  func completedSummary(for wanted: Topology, _ options: LaunchRequest) throws -> RunSummary? {
     guard let summary = try readSummary() else { return nil }
     let more =
       directory.site == nil

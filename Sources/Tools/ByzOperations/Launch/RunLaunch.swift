@@ -14,13 +14,13 @@ import ByzTopology
 import Foundation
 
 /// Launches the nodes of a run, for the first time or to resume it.
-struct RunLaunch {
+package struct RunLaunch {
   /// The user's topology file, or the one in the directory of a resumed run.
   let topologyPath: String
   let start: Start
   /// Nil if the nodes run on this host.
   let shell: RemoteShell.Kind?
-  let options: LaunchOptions
+  let options: LaunchRequest
   /// The site whose nodes run here, while other sites launch theirs; nil to launch all nodes.
   var site: String?
   /// Whether a sweep has started this run, perhaps beside others.
@@ -29,8 +29,18 @@ struct RunLaunch {
   var wait: Wait?
 
   enum Start {
-    case new(RunDirectoryOption)
+    case new(NewRunDirectory)
     case stopped(StoppedRun)
+  }
+
+  /// Launches all nodes of a new run, and returns the exit status.
+  package static func launch(
+    _ path: String, in directory: NewRunDirectory, over shell: RemoteShell.Kind?, _ options: LaunchRequest,
+    isPartOfSweep: Bool
+  ) throws -> Int32 {
+    try RunLaunch(
+      topologyPath: path, start: .new(directory), shell: shell, options: options, isPartOfSweep: isPartOfSweep
+    ).run()
   }
 
   /// The run that is resumed; nil for a new one.
@@ -45,7 +55,7 @@ struct RunLaunch {
   }
 
   var policy: StartPolicy {
-    StartPolicy(isResuming: isResuming, restarts: !options.noRestart, metrics: options.monitoring.metrics)
+    StartPolicy(isResuming: isResuming, restarts: !options.noRestart, metrics: options.metrics)
   }
 
   func run() throws -> Int32 {
@@ -65,8 +75,6 @@ struct RunLaunch {
   ///
   /// - Returns: the topology of this execution, and the terms if the nodes are those of a site.
   func prepareTopology() throws -> (topology: Topology, terms: Terms?) {
-    let overrides = options.overrides
-    try overrides.fields.checkForRealRun()
     // A launcher that has all nodes has the result, too, and need not wait for the reboot of a host.
     var defaults = site == nil ? ["quorum.linger_ms=15000"] : []
     var assignments = options.assignments
@@ -79,7 +87,7 @@ struct RunLaunch {
     }
     // Files beside the topology of a resumed run must not run: it may come from another user.
     let (read, consent) = try options.code.read(
-      topologyPath, overriding: assignments, faults: overrides.faults, isInRun: isTopologyOfRun, assuming: defaults)
+      topologyPath, overriding: assignments, faults: options.faults, isInRun: isTopologyOfRun, assuming: defaults)
     let admitted = try site == nil ? admission().confine(read, by: consent) : admitSite(to: read, by: consent)
     try require(
       shell == nil || !admitted.isConfined,
@@ -98,7 +106,7 @@ struct RunLaunch {
   }
 
   private func checkMetricsPorts(of topology: Topology) throws {
-    guard let metrics = options.monitoring.metrics else { return }
+    guard let metrics = options.metrics else { return }
     try require(
       topology.quorums.servers.indexLimit <= StartPolicy.maxServers
         && Int(metrics.port) + StartPolicy.maxServers + topology.quorums.workers.indexLimit <= 65_536,

@@ -8,18 +8,19 @@ import ByzSystem
 import ByzText
 import ByzTopology
 
-extension AcceptCommand {
+extension Membership {
   private static let trialSteps = 3
 
   /// Lets each node of this host compute once as in the federated run, and then trains its workers alone. Nothing is
   /// sent or saved, and no privacy budget is spent.
   ///
+  /// - Parameter file: the proposal's file, for messages.
   /// - Returns: a line for each worker.
-  func tryProgram(of unpacked: Topology, in membership: Membership, _ admission: Admission) throws -> [String] {
+  package func tryProgram(of unpacked: Topology, from file: String, _ admission: Admission) throws -> [String] {
     PrivateRun.declareTerminal(of: "try")
     defer { PrivateRun.declareTerminal(of: nil) }
-    let nodes = try unpacked.nodes(ofSite: membership.choices.site)
-    let topology = try checkingUsage { try prepare(unpacked, at: membership.topologyPath, for: nodes, admission) }
+    let nodes = try unpacked.nodes(ofSite: choices.site)
+    let topology = try checkingUsage { try prepare(unpacked, from: file, for: nodes, admission) }
     defer { topology.model.release() }
     let errors = Preflight.errors(of: nodes, in: topology)
     guard errors.isEmpty else { throw Failure(description: errors.joined(separator: "\n")) }
@@ -45,9 +46,10 @@ extension AcceptCommand {
     return lines + ["the proposal runs on this host"]
   }
 
-  private func prepare(_ topology: Topology, at path: String, for nodes: [NodeID], _ admission: Admission) throws
+  private func prepare(_ topology: Topology, from file: String, for nodes: [NodeID], _ admission: Admission) throws
     -> Topology
   {
+    let path = topologyPath
     let consent = CodeConsent(beside: path)
     let permitted = try consent.permit(topology, from: path)
     let sealed = try permitted.code().isEmpty ? nil : SealedProgram(of: permitted.code(), in: permitted, at: path)

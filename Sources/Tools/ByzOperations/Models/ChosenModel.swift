@@ -8,25 +8,25 @@ import ByzPythonBridge
 import ByzRunStore
 import ByzTopology
 
-/// The model that a `ModelChoice` has found, with its run.
-struct ChosenModel {
-  let directory: RunDirectory
-  var topology: Topology
-  let parameters: Vector
-  let step: Int
+/// The model that a `ModelQuery` has found, with its run.
+package struct ChosenModel {
+  package let directory: RunDirectory
+  package var topology: Topology
+  package let parameters: Vector
+  package let step: Int
   /// Where it comes from, as in `the median of 5 servers' models after step 100`.
-  let origin: String
-  var site: String?
+  package let origin: String
+  package var site: String?
   /// The node of `--node`, or else those of `site`; nil for the median of all servers.
-  var trustedNodes: [NodeID]?
+  package var trustedNodes: [NodeID]?
 
-  var trustedWorkers: [NodeID] { trustedNodes?.filter { $0.role == .worker } ?? [] }
+  package var trustedWorkers: [NodeID] { trustedNodes?.filter { $0.role == .worker } ?? [] }
 
   /// The run's Python model with the program that the user has named, or else has accepted, as `node` runs it.
   ///
   /// - Throws: `UsageFailure` if there is none, if the site has agreed to another program, or if this model was trained
   ///   with different frozen tensors.
-  func program(at path: String?, of node: NodeID? = nil, reading data: [String], _ admission: Admission) throws
+  package func program(at path: String?, of node: NodeID? = nil, reading data: [String], _ admission: Admission) throws
     -> PythonModel
   {
     let isNamed = path != nil

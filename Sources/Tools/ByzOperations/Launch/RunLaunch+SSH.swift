@@ -106,7 +106,8 @@ extension RunLaunch {
     let directory = try openDirectory(for: topology)
     let display = options.terminal.displayAtStart(of: topology)
     try directory.prepare(for: topology, record)
-    options.hosts.reach.remember(for: record, of: topology)
+    // On failure, users have to pass the options again.
+    try? options.hosts.reach.remember(for: record, of: topology)
     let nodeGroup = try RemoteNodes(
       topology, in: directory, record, program: tried.program,
       orders: RemoteNodes.Orders(tried.upload, keys: keys, after: tried.results), display: display)

@@ -4,7 +4,7 @@ import ByzText
 import ByzTopology
 
 /// With more steps, the checker's history of a dozen nodes would take over a gigabyte.
-let maxSimulatedSteps = 1_000_000
+package let maxSimulatedSteps = 1_000_000
 
 /// - Throws: `UsageFailure` if a simulated run cannot have so many `steps`, which `field` sets.
 package func requireSimulable(_ steps: Int, of field: String) throws {

@@ -5,7 +5,7 @@ import ByzSystem
 import ByzText
 import ByzTopology
 
-extension NodeCommand {
+extension NodeStart {
   /// What to do if `node` has signed under the run's id, but has no unfinished run in its directory.
   func adviceOnReusedID(of topology: Topology, by node: NodeID, recordsIn keys: KeyDirectory) -> String {
     func isUsed(_ name: String) -> Bool {

@@ -73,7 +73,7 @@ extension RunLaunch {
     }
     arguments += options.noRestart ? ["--no-restart"] : []
     for assignment in options.assignments { arguments += ["--set", assignment] }
-    for fault in options.overrides.faults { arguments += ["--fault", fault] }
+    for fault in options.faults { arguments += ["--fault", fault] }
     for file in options.code.files { arguments += ["--code", RunDirectory.absolute(file)] }
     let reach = options.hosts.reach
     let port = options.hosts.port.map(String.init)
@@ -83,25 +83,12 @@ extension RunLaunch {
     ] {
       arguments += [name, value]
     }
-    if let metrics = options.monitoring.metrics { arguments += ["--metrics", "\(metrics)"] }
+    if let metrics = options.metrics { arguments += ["--metrics", "\(metrics)"] }
     arguments += options.views.page ? ["--page"] : []
     if let path = options.views.tensorboard { arguments += ["--tensorboard", RunDirectory.absolute(path)] }
     arguments += (options.terminal.quiet ? ["--quiet"] : []) + (options.terminal.json ? ["--json"] : [])
     let settings = ["--job-name=\(topology.name)", "--nodes=\(count)", reach.slurm]
     let command = "exec \(arguments.map(\.shellQuoted).joined(separator: " "))"
     return try finish(printing: Allocation.script(options: settings, command: command))
-  }
-}
-
-extension LaunchCommand {
-  /// The run directory of this command in a job of Slurm, which is the same when the job is requeued; nil if there is
-  /// no such directory.
-  func directoryOfJob() throws -> String? {
-    guard over == .slurm, !options.hosts.script, let job = Allocation.job else { return nil }
-    if let path = destination.runDirectory { return path }
-    // A job may launch several runs.
-    let command = sha256(of: programArguments.dropFirst().joined(separator: "\0")).hexadecimal.prefix(6)
-    let path = "runs/\(try options.overrides.read(topology).name)-job-\(job)-\(command)"
-    return try Allocation.isRequeued || RunDirectory.isUnused(path) ? path : nil
   }
 }

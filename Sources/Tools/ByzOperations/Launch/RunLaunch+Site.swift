@@ -14,7 +14,8 @@ import Foundation
 extension RunLaunch {
   func admission() throws -> Admission {
     let run = previous?.directory ?? RunDirectory(path: RunDirectory.absolute(directoryPath))
-    var admission = try Admission(topologyPath, options.code.sandbox, site: site, keys: options.hosts.keys, run: run)
+    var admission = try Admission(
+      topologyPath, choice: options.code.sandbox, site: site, keys: options.hosts.keys, run: run)
     admission.hasLauncher = isPartOfSweep
     return admission
   }

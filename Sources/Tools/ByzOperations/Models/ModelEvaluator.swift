@@ -9,7 +9,7 @@ import ByzSystem
 import ByzTopology
 
 /// Measures a model on this host. The results have no noise, so it neither sends nor stores them.
-struct ModelEvaluator {
+package struct ModelEvaluator {
   let parameters: Vector
   let step: Int
   /// With a program that may run.
@@ -21,10 +21,21 @@ struct ModelEvaluator {
   /// Where the workers have kept their local layers; nil to use none.
   let directory: RunDirectory?
 
+  package init(
+    parameters: Vector, step: Int, topology: Topology, dataPath: String?, ownNodes: [NodeID]?, directory: RunDirectory?
+  ) {
+    self.parameters = parameters
+    self.step = step
+    self.topology = topology
+    self.dataPath = dataPath
+    self.ownNodes = ownNodes
+    self.directory = directory
+  }
+
   private var workers: [NodeID] { ownNodes?.filter { $0.role == .worker } ?? [topology.quorums.workerIDs[0]] }
 
   /// The results on the first of `kinds` that gives any.
-  func measure(on kinds: [ModelMeasurement.DataKind]) throws -> [ModelMeasurement] {
+  package func measure(on kinds: [ModelMeasurement.DataKind]) throws -> [ModelMeasurement] {
     try require(dataPath == nil || !(topology.model is AnalyticProblem), "--data: this model needs no data")
     for kind in kinds {
       let results = try kind == .test ? test() : workers.compactMap(validate)
@@ -42,7 +53,8 @@ struct ModelEvaluator {
   }
 
   /// Repeats the run's training with only the own workers, and validates that model on the same data.
-  func addingTrainingAlone(to measurements: [ModelMeasurement], _ display: Display) throws -> [ModelMeasurement] {
+  package func addingTrainingAlone(to measurements: [ModelMeasurement], _ display: Display) throws -> [ModelMeasurement]
+  {
     try require(measurements.contains { $0.worker != nil }, "--compare-alone: none of your workers has validation data")
     let steps = topology.training.steps
     try requireSimulable(steps, of: "training.steps")

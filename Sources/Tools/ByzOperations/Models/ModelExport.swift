@@ -9,18 +9,20 @@ import ByzTopology
 import Foundation
 
 /// Writes a model of a run. It executes nothing unless it gets a `program`.
-struct ModelExport {
+package struct ModelExport {
   let model: ChosenModel
   /// The Python program that the user has named, which adds frozen and tied tensors.
-  var program: (path: String, admission: Admission)?
+  package var program: (path: String, admission: Admission)?
   /// The worker whose local tensors the program adds.
-  var localWorker: NodeID?
+  package var localWorker: NodeID?
+
+  package init(model: ChosenModel) { self.model = model }
 
   private var directory: RunDirectory { model.directory }
   private var topology: Topology { model.topology }
 
   /// Writes a safetensors file, and returns the lines that describe it.
-  func write(toFile path: String) throws -> String {
+  package func write(toFile path: String) throws -> String {
     try OutputFile(path: path, inputs: [topology.initialModel].compactMap(\.self)).check()
     // Beside the file, since frozen tensors may not fit into the directory for temporary files.
     let scratch = RunDirectory.absolute("\(path).added-\(getpid())")
@@ -40,7 +42,7 @@ struct ModelExport {
   }
 
   /// Lets the model's library write a directory, and returns the lines that describe it.
-  func write(toDirectory path: String) throws -> String {
+  package func write(toDirectory path: String) throws -> String {
     // The library replaces files one by one, and they may be those of the model that the program loads.
     try require(RunDirectory.isUnused(path), "\(path) is not empty; name a new directory")
     let local = try localState()

@@ -8,13 +8,18 @@ import Foundation
 
 /// A file that a command writes for the user. Naming it asks for its atomic replacement, with the exceptions of
 /// `check`.
-struct OutputFile {
+package struct OutputFile {
   let path: String
   /// The files from which the command or its run has started.
-  var inputs: [String] = []
+  let inputs: [String]
+
+  package init(path: String, inputs: [String] = []) {
+    self.path = path
+    self.inputs = inputs
+  }
 
   /// - Throws: `UsageFailure` if the file is an input, belongs to a run or a sweep, or is a proposal with all keys.
-  func check() throws {
+  package func check() throws {
     let target = realPath(RunDirectory.absolute(path))
     try require(!Self.isStored(at: target), "\(path) belongs to the files of a run or a sweep; choose another name")
     guard access(target, F_OK) == 0 else { return }
@@ -32,7 +37,7 @@ struct OutputFile {
   }
 
   /// Replaces the file after `check`, unless it already has these `contents`.
-  func write(_ contents: Data) throws {
+  package func write(_ contents: Data) throws {
     if (try? UntrustedFile(path).read(atMost: contents.count)) == contents { return }
     try check()
     try replaceFile(at: path, with: contents)
