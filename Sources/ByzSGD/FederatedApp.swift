@@ -3,7 +3,8 @@
 //
 // This module adds only a check of gradients and a loader of exported files to these. It re-exports the modules that
 // declare the model's protocol and the aggregation rules, in which all else has at most `package` access. A
-// `FederatedApp` owns its process. `simulate` is a guest in the caller's: it handles no signals, and starts no processes.
+// `FederatedApp` owns its process. `simulate` is a guest in the caller's: it handles no signals, and starts no
+// processes.
 
 @_exported import ByzAggregation
 import ByzCommands

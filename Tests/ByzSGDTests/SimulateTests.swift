@@ -101,7 +101,7 @@ private struct OutOfCoffee: LocalizedError {
     ("model={swift: mean, version: 1, tensors: {mean: [2]}}", "but the code of 'mean' has 'tensors: {mean: [1]}'"),
     ("model={analytic: quadratic}", "model: must be {swift: mean}"),
     ("faults={worker-3: label-flip}", "only the code of a Swift model can read"),
-    ("training.balance=classes", "only the code of a Swift model knows its classes"),
+    ("training.balance=classes", "needs a Swift model that conforms to TrainableClassifier"),
     ("training.aggregation=python:rules.py:middle", "Python code needs the command simulate"),
   ])
   func aTopologyThatDoesNotFitIsRefused(assignment: String, expected: String) {

@@ -4,7 +4,7 @@ import ByzProtocol
 /// Checks of numbers and names from an untrusted host. What passes may be false, but it can be summed and shown.
 package enum Bounds {
   /// Larger than any count in a run, and small enough to sum over all nodes.
-  private static let maxCount = 1 << 52
+  package static let maxCount = 1 << 52
 
   /// Whether `number` is a possible loss or metric. JSON has no infinity or NaN, and means must be finite, too.
   package static func isMetric(_ number: Double) -> Bool { abs(number) < 1e300 }

@@ -26,6 +26,9 @@ package struct MetricsFollower: Sendable {
     self.steps = 0...steps
   }
 
+  /// Takes an event that the file lacks.
+  mutating func add(_ event: MetricsEvent) { processes.note(event) }
+
   /// Reads new complete lines.
   ///
   /// - Parameters:

@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import Foundation
 
 /// A node's `metrics.jsonl`, downsampled. The file may be untrusted, so the size is bounded, and impossible numbers are
 /// skipped.
@@ -101,6 +102,14 @@ package struct NodeHistory: Sendable {
     var metrics = metrics
     metrics.update(portion: portion, { keeps($0, for: $1) }) { note($0, at: $1) }
     self.metrics = metrics
+  }
+
+  /// Takes the totals for which the file had no room, from the node's summary.
+  package mutating func add(lastLines: [String]) {
+    for line in lastLines.compactMap({ MetricsLine(Data($0.utf8)) }) {
+      metrics.add(line.event)
+      note(line.event, at: 0)
+    }
   }
 
   /// When the node has completed some of its steps, in seconds since 1970 and in the order of time.

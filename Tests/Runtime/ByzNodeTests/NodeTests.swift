@@ -1,3 +1,5 @@
+import ByzHistory
+import ByzMetrics
 import ByzNumerics
 import ByzProtocol
 import ByzSystem
@@ -106,6 +108,11 @@ import Testing
     // The start, that it is ready, the step, what was sent until then, what became of the momentums, the step's
     // evaluation, and what was sent in all.
     #expect(summary?.outcome == .completed && summary?.missingLines == 8)
+    var history = try #require(RunHistory(of: topology, in: directory).updated().nodes[.server(0)])
+    #expect(history.processes.sent.isEmpty && history.bestAccuracy == nil)
+    history.add(lastLines: summary?.lastLines ?? [])
+    #expect(history.processes.sent["model"] != nil)
+    #expect(history.bestAccuracy == summary?.accuracy)
     guard hasRoomForTheLog else { return }
     let text = try String(contentsOfFile: log, encoding: .utf8)
     #expect(text.components(separatedBy: "cannot write \(metrics): it has reached its limit").count == 2, "\(text)")

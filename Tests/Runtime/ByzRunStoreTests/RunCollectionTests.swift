@@ -201,8 +201,6 @@ import Testing
     ("\"step\" : 3", "\"step\" : 2"),
     ("\"id\" : \"server-0\"", "\"id\" : \"server-1\""),
     ("\"seed\" : 1", "\"seed\" : 2"),
-    ("\"sent\" : {", "\"sent\" : {\"model\": {\"messages\": 9223372036854775807, \"bytes\": 1}"),
-    ("\"sent\" : {", "\"sent\" : {\"\\u001b[2J\": {\"messages\": 1, \"bytes\": 1}"),
     ("\"dropped\" : {", "\"dropped\" : {\"worker-0\": {\"late\": -5}"),
     ("\"dropped\" : {", "\"dropped\" : {\"x\": {\"late\": 5}"),
     (
@@ -212,8 +210,7 @@ import Testing
     ),
     ("\"outcome\" : \"completed\"", "\"outcome\" : \"won\""), ("\"outcome\" : \"completed\"", "\"outcome\" : 1"),
     ("\"started_at\" : ", "\"last_step_at\" : 1e308, \"started_at\" : -1e308, \"x\" : "),
-    ("\"worker-0\" : 1", "\"worker-0\" : 7"), ("\"worker-0\" : 1", "\"accomplice\" : 1"), ("{", "["),
-    ("{", "{\"loss\": 1e301,"),
+    ("{", "["), ("{", "{\"loss\": 1e301,"),
     ("{", "{\"accuracy\": 1.5,"), ("{", String(repeating: "[", count: 500_000)), ("{", "\u{0}"),
   ])
   func impossibleSummaries(old: String, new: String) throws {

@@ -104,8 +104,9 @@ class Relay:
     def ask(self, request: dict[str, Any]) -> dict[str, Any] | None:
         """The answer for the node; None if a rank has died, or the node."""
         waiting = {0: self.ranks[0]} if request.get("task") in ("start", "save", "add", "check") else dict(self.ranks)
-        if "threads" in request:
-            request["threads"] = max(1, request["threads"] // self.count)
+        settings = request.get("settings", request)
+        if "threads" in settings:
+            settings["threads"] = max(1, settings["threads"] // self.count)
         for rank, peer in waiting.items():
             peer.send({**request, "follows": rank > 0})
         answers = {}

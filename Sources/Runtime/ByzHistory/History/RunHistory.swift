@@ -80,6 +80,13 @@ package struct RunHistory: Sendable {
     convictions = summary?.convicted ?? directory.convictions(in: topology)
   }
 
+  /// This history with the totals that are only in `summaries`, since a disk was full.
+  func completed(by summaries: [NodeID: NodeSummary]) -> RunHistory {
+    var run = self
+    for (node, summary) in summaries { run.nodes[node]?.add(lastLines: summary.lastLines ?? []) }
+    return run
+  }
+
   /// This history after `update()`.
   package func updated() -> RunHistory {
     var run = self

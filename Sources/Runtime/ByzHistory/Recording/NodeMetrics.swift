@@ -22,7 +22,7 @@ final class NodeMetrics {
   /// All steps of this process.
   private(set) var total: Tally
   /// The highest accuracy of this process, and the one that a line `omitted` has.
-  private var bestAccuracy: Double?
+  private(set) var bestAccuracy: Double?
   private var writtenAccuracy: Double?
   /// For each kind of irregular event, the first step at which it gets a line again.
   private var nextSteps: [String: Int] = [:]

@@ -392,7 +392,15 @@ package final class NodeRecord {
       summary.suppressed = suppressed.shares
     }
     summary.dropped = traffic.dropped
-    if metrics.permanent.missingLines > 0 { summary.missingLines = metrics.permanent.missingLines }
+    if metrics.permanent.missingLines > 0 {
+      summary.missingLines = metrics.permanent.missingLines
+      let best = MetricsEvent.omitted(step: step, Tally(), bestAccuracy: metrics.bestAccuracy)
+      summary.lastLines = [.sent(traffic.sent), .fellBack(fallbacks), best].map { event in
+        var text = ""
+        MetricsLine(seconds: 0, event: event).write(to: &text)
+        return text
+      }
+    }
     return summary
   }
 

@@ -251,10 +251,11 @@ struct SummaryBuilder {
   }
 
   func build() -> RunSummary {
-    let history = RunHistory(of: topology, in: directory).updated()
-    let summaries = history.nodes.keys.reduce(into: [NodeID: NodeSummary]()) {
+    let recorded = RunHistory(of: topology, in: directory).updated()
+    let summaries = recorded.nodes.keys.reduce(into: [NodeID: NodeSummary]()) {
       $0[$1] = directory.readSummary(of: $1, in: topology)
     }
+    let history = recorded.completed(by: summaries)
     func histories(of nodes: some Sequence<NodeSummary>) -> [NodeHistory] {
       nodes.compactMap { NodeID($0.id).flatMap { history.nodes[$0] } }
     }
@@ -324,8 +325,8 @@ struct SummaryBuilder {
       lost: result.lost.subtracting(late).sorted().map(\.description),
       late: late.isEmpty ? nil : late.map(\.description), recovery: recovery,
       incidents: incidents.isEmpty ? nil : Self.lastOfEachNode(in: incidents),
-      messagesSent: sent.mapValues(\.messages),
-      bytesSent: sent.mapValues(\.bytes),
+      messagesSent: sent.mapValues { min($0.messages, Bounds.maxCount) },
+      bytesSent: sent.mapValues { min($0.bytes, Bounds.maxCount) },
       modelsPerStep: modelsPerStep(of: histories(of: summaries.filter { $0.key.role == .server }.values), steps),
       pulled: pulled(workers), messagesDropped: dropped(honest.values),
       memory: roles.compactMapValues(maxMemory),

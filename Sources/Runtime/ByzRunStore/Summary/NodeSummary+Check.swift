@@ -64,7 +64,7 @@ extension NodeSummary {
       ),
       ("its rejections", (rejected ?? [:]).allSatisfy { Self.areRejections($0.value, of: $0.key, in: topology) }),
       ("its counts of messages dropped", dropped.allSatisfy { Self.areDrops($0.value, of: $0.key, in: ids) }),
-      ("its missing lines", Bounds.isCount(missingLines ?? 0)),
+      ("its missing lines", Bounds.isCount(missingLines ?? 0) && lastLines?.count ?? 0 <= 8),
       ("its use of the machine", Self.isUsage(usage, steps: steps)),
     ]
     return tests.first { !$0.1 }?.0

@@ -122,6 +122,8 @@ package struct NodeSummary: Codable, Sendable {
   package var dropped: [String: [String: Int]]
   /// The number of lines missing in `metrics.jsonl` because the disk or the file was full; nil for none.
   package var missingLines: Int?
+  /// If lines are missing: those with the node's totals, which would have ended the file.
+  package var lastLines: [String]?
   /// At the first step, halfway, and at the last step; empty in a simulated run.
   package var usage: [ResourceUsage]
   package var seed: UInt64

@@ -80,7 +80,7 @@ extension ListedNode {
     let node = Form.mapping(from: ListedNode(id: NodeID(role, .max)), fields).checked {
       $0.placement.check($1, of: role)
     }
-    let nodes = Form<[ListedNode]>.list(of: node, name, isBlock: true)
+    let nodes = Form<[ListedNode]>.list(of: node, "a mapping with the node's id", isBlock: true)
     return Form(nodes.schema, yaml: nodes.yaml) { field in
       if let count = field.value?.items?.count, !Population.counts.contains(count) {
         return field.fail("must list 1 to \(Population.counts.upperBound) nodes, not \(count)")

@@ -30,21 +30,21 @@ extension Schedule {
       .byNode(.time, "milliseconds", only: (.worker, "workers compute gradients")),
       "Replaces `gradient_ms` for some workers, as in `{worker-2: 10}`."),
     .init(
-      "slow_links", \.slowLinks, .list(of: .slowLinks, "some links", isBlock: true),
+      "slow_links", \.slowLinks, .list(of: .slowLinks, "some links as a mapping", isBlock: true),
       "Each entry adds `delay_ms` to the messages `from` some nodes `to` some others, in this direction only."),
   ]
 
   private static let events: [FieldDeclaration<Self>] = [
     .init(
-      "cuts", \.cuts, .list(of: .cut, "a cut", isBlock: true),
+      "cuts", \.cuts, .list(of: .cut, "a cut as a mapping", isBlock: true),
       "Network partitions: between `from_ms` and `to_ms`, the listed `nodes` and all others cannot reach each "
         + "other. Their messages arrive afterwards, or are lost with `lossy: true`."),
     .init(
-      "restarts", \.restarts, .list(of: .restart, "a restart", isBlock: true),
+      "restarts", \.restarts, .list(of: .restart, "a restart as a mapping", isBlock: true),
       "Each entry crashes a `node` at `at_ms`, and restarts it `after_ms` later. It keeps its checkpoints only "
         + "with `disk: true`."),
     .init(
-      "outages", \.outages, .list(of: .outage, "an outage", isBlock: true),
+      "outages", \.outages, .list(of: .outage, "an outage as a mapping", isBlock: true),
       "Each entry stops all nodes at `at_ms`, and restarts them from their checkpoints at least `after_ms` "
         + "later. Unless the stop is `orderly`, some lose their latest state. The nodes in `joining` return as new "
         + "members."),

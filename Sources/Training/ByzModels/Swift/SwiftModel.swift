@@ -50,7 +50,7 @@ package struct SwiftModel: Sendable {
   /// What a user who knows Python programs must not expect.
   package var caveat: String {
     "the model '\(name.shown())' is compiled code: it has no sandbox, "
-      + "and hashes cover only its name, version and tensors"
+      + "and hashes cover only its name, version, tensors and classes"
   }
 
   /// - Throws: if no topology could describe `model`.

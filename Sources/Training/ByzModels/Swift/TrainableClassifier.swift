@@ -44,6 +44,9 @@ extension TrainableClassifier {
 
   /// By default, the mean cross-entropy, with the batch's ``Batch/logitOffsets``.
   public func gradient(at parameters: [Float], for batch: Batch<Example>) throws -> Gradient {
+    guard [0, classes.count].contains(batch.logitOffsets.count) else {
+      throw Failure(description: "the batch has \(batch.logitOffsets.count) offsets for \(classes.count) classes")
+    }
     var gradient = [Float](repeating: 0, count: parameters.count)
     var loss = 0.0
     let count = Double(batch.examples.count)
@@ -72,9 +75,12 @@ extension TrainableClassifier {
       if logits.highest == label { counts[label]?.right += 1 }
     }
     let recalls = counts.map { (value: $1.right / $1.all, label: $0) }.sorted { $0 < $1 }.prefix(Evaluation.maxMetrics)
-    return Evaluation(
+    var result = Evaluation(
       accuracy: counts.values.reduce(0) { $0 + $1.right } / Double(examples.count), loss: loss / Double(examples.count),
       metrics: Dictionary(uniqueKeysWithValues: recalls.map { (ClassRecall.name(of: $0.label), $0.value) }))
+    let sizes = classes.indices.map { Int(counts[$0]?.all ?? 0) }
+    result.sample = examples.isEmpty ? nil : ValidationSample(examples: examples.count, classes: sizes)
+    return result
   }
 
   func checkedLabel(of example: Example) throws(Failure) -> Int {

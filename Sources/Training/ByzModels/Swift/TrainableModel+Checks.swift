@@ -84,6 +84,7 @@ private struct SwiftEvaluator<Model: TrainableModel>: Evaluator {
       // Records are JSON, which has only finite numbers.
       let finite = result.metrics.filter(\.value.isFinite)
       var recorded = Evaluation(accuracy: result.accuracy, loss: result.loss, metrics: finite)
+      recorded.sample = result.sample
       recorded.warnings = result.metrics.keys.filter { finite[$0] == nil }.sorted().map {
         "the metric '\($0)' was infinite or NaN, and was left out"
       }
