@@ -78,7 +78,7 @@ private func run(_ topology: Topology, in directory: RunDirectory) throws -> Tra
     parameters: try directory.medianModel(in: topology).parameters.elements,
     evaluation: summary.loss.map { Evaluation(accuracy: summary.accuracy, loss: $0, metrics: summary.metrics ?? [:]) },
     warnings: failures + summary.lost.map { "\($0) was lost" } + summary.fallbackLines
-      + summary.findings.map(\.sentence) + summary.warnings)
+      + summary.findings.map { $0.sentence(in: topology) } + summary.warnings)
 }
 
 extension Topology {

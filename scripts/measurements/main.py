@@ -27,9 +27,10 @@ import precision
 import price
 import runs
 import worst_cases
+import wrong_sites
 
 # A table is a function that yields its header, and then its rows.
-MODULES = price, worst_cases, images, precision, performance, peers, inversion, papers, guides
+MODULES = price, worst_cases, images, precision, performance, peers, inversion, papers, guides, wrong_sites
 TABLES = {table.__name__.replace("_", "-"): table for module in MODULES for table in module.TABLES}
 PROGRAM_FILES = "Sources", "Package.swift"
 

@@ -59,7 +59,8 @@ extension Action {
     case .report(.inputs(let step, _)): step
     case .save(let checkpoint): checkpoint.step
     case .schedule, .notify, .warn, .persistGenerations, .enter, .keepCheckpoint, .keepSharedCheckpoints,
-      .persistSigningLimit, .persistStatement, .persistResult, .convict, .reject, .finish, .adjustLabels:
+      .persistSigningLimit, .persistStatement, .persistResult, .convict, .reject, .finish, .adjustLabels,
+      .report(.compared):
       nil
     }
   }

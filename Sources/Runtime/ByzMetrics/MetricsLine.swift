@@ -215,6 +215,7 @@ extension MetricsEvent {
         .forged(step: step + 1, samples: samples, areOverheard: areOverheard)
       case .nonFinite(let step): .nonFinite(step: step + 1)
       case .counted(let step, let counts): .counted(step: step, counts)
+      case .compared: nil
       }
     guard let event else { return nil }
     self = event

@@ -28,7 +28,7 @@ struct InfluenceWatch {
     if !hasWarned, counts.steps < length, let finding = counts.finding(about: worker, in: topology), finding.isAboutTime
     {
       hasWarned = true
-      return "\(finding.sentence); \(Finding.reference)"
+      return "\(finding.sentence(in: topology)); \(Finding.reference)"
     }
     // Counts fall when most servers were restarted. Then, and at the start of this process, a new window begins.
     guard let start, counts.steps >= start.steps else {
@@ -40,7 +40,7 @@ struct InfluenceWatch {
     self.start = counts
     guard let finding = counts.finding(about: worker, since: start, in: topology) else { return nil }
     length *= 2
-    return "over the last \(steps) steps, \(finding.sentence); \(Finding.reference)"
+    return "over the last \(steps) steps, \(finding.sentence(in: topology)); \(Finding.reference)"
   }
 
   /// A summary of the run for the log; nil if servers have sent no counts.

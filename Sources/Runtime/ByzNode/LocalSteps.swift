@@ -21,6 +21,7 @@ extension GradientPlan {
     run.privacy?.start = privateStart
     run.staysAtSite = staysAtSite
     run.output = output
+    if staysAtSite { run.misfitGradient = nil }
     // Under a limit, the worker has trained on all of its examples, whatever the partition is.
     if staysAtSite && Ledger.isCurrentLimited { run.usesAllExamples = true }
     let source = try topology.model(of: worker).gradientSource(of: worker.index, in: run)
@@ -71,6 +72,7 @@ struct LocalSteps: GradientSource {
     var weight: Double?
     var shareChecksums: [Int] = []
     var classShares: ClassShares?
+    var dataReport: DataReport?
     func result(_ gradient: Vector) -> GradientSample {
       var result = GradientSample(
         gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation)
@@ -81,6 +83,7 @@ struct LocalSteps: GradientSource {
       result.weight = weight
       result.shareChecksums = shareChecksums
       result.classShares = classShares
+      result.dataReport = dataReport
       return result
     }
     for local in 0..<count {
@@ -96,6 +99,7 @@ struct LocalSteps: GradientSource {
       weight = sample.weight
       shareChecksums += sample.shareChecksums
       classShares = sample.classShares
+      dataReport = sample.dataReport
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)
       let gradient = clipping.update(gradient: sample.gradient, at: position)

@@ -228,7 +228,7 @@ extension Node {
       if topology.training.evaluates(after: step) { evaluations?.request(step: step, model) }
     case .inputs(_, .lacksWitnesses(let peers)), .inputs(_, .lacksSupport(let peers)):
       watchdog.note(awaiting: peers)
-    case .nonFinite, .counted, .estimated, .rejected, .forged, .inputs:
+    case .nonFinite, .counted, .compared, .estimated, .rejected, .forged, .inputs:
       break
     }
   }

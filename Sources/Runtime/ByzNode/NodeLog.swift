@@ -1,3 +1,4 @@
+import ByzHistory
 import ByzProtocol
 import ByzRunStore
 import ByzSystem
@@ -12,6 +13,9 @@ final class NodeLog {
   private let directory: RunDirectory
   private var throttle = LogThrottle()
   private var influence: InfluenceWatch
+  private let topology: Topology
+  /// The `Finding.subject` of each warning about a site's data.
+  private var namedData: Set<String> = []
   private var hasCompletedStep = false
   private var trimmedAt = MonotonicTime.now
 
@@ -21,6 +25,7 @@ final class NodeLog {
     self.logger = logger
     self.id = id
     self.directory = directory
+    self.topology = topology
     influence = InfluenceWatch(of: id, in: topology)
   }
 
@@ -73,6 +78,10 @@ final class NodeLog {
       if let line = throttle.note(line) { logger.warning("step \(step): \(line)") }
     case .counted(_, let counts):
       if let own = counts[id], let warning = influence.warning(after: own) { logger.warning("\(warning)") }
+    case .compared(let reports):
+      for finding in topology.dataFindings(in: reports) where namedData.insert(finding.subject).inserted {
+        logger.warning("\(finding.sentence(in: topology)); \(Finding.dataReference)")
+      }
     case .inputs(let step, .gaveUp):
       let line = "the servers have not agreed on the inputs in time, and this one continues with its own"
       if let line = throttle.note(line) { logger.notice("step \(step): \(line)") }

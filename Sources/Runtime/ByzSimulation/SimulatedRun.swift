@@ -324,7 +324,7 @@ extension SimulatedRun {
       let result = try evaluation(of: parameters, by: server)
       records[server]?.note(result, step: step)
       best[server]?.note(result, of: parameters, step: step)
-    case .estimated, .rejected, .forged, .nonFinite, .counted, .inputs:
+    case .estimated, .rejected, .forged, .nonFinite, .counted, .compared, .inputs:
       break
     }
   }

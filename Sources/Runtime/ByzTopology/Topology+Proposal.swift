@@ -71,7 +71,7 @@ extension NodePlacement {
 
 extension Tree {
   /// The value as YAML on one line.
-  fileprivate var flowText: String {
+  var flowText: String {
     switch content {
     case .scalar(let text, let isPlain): isPlain ? text : text.yamlScalar
     case .sequence(let items): "[\(items.map(\.flowText).joined(separator: ", "))]"

@@ -22,6 +22,14 @@ extension Topology {
     return matches.count == 1 ? matches.first ?? name : name
   }
 
+  /// For example `north (worker-2)`, or `worker-2` unless the run has several sites.
+  package func label(of node: NodeID) -> String {
+    guard let site = nodes[node]?.resolvedSite, nodes.values.contains(where: { $0.resolvedSite ?? site != site }) else {
+      return "\(node)"
+    }
+    return "\(site.shown(atMost: 24)) (\(node))"
+  }
+
   /// The values of `--site` for the hosts of `some` nodes: `SITE`, or `SITE/HOST` if that site names several hosts.
   package func hostNames(of some: [NodeID]) -> [String] {
     sites.flatMap { site in

@@ -322,7 +322,15 @@ extension Topology {
       dimension: model.dimension, statistics: model.statistics, tensors: model.trainedTensors, seed: seed,
       loop: model.loop, work: work.full)
     configuration.homeServers = homeServers
+    configuration.comparesData = comparesData
     return configuration
+  }
+
+  /// Whether the workers tell each other what they measure on their data (`DataReport`). Private ones must not, and the
+  /// sites of a run from an earlier release have not agreed to it. Of two workers, either could be the wrong one.
+  package var comparesData: Bool {
+    let hasExamples = !(model is AnalyticProblem) && !model.hasOwnRounds
+    return hasExamples && training.privacy == nil && !hasFirstFormat && quorums.workers.count > 2
   }
 
   private var leavingWarnings: [String] {

@@ -25,6 +25,7 @@ extension WorkloadRun {
       every: training.evaluateEvery, steps: training.steps + 1, gradientsPerStep: work.calls)
     validation?.extraStep = topology.initialValidationStep
     self.training = training
+    misfitGradient = topology.comparesData ? work.calls * training.misfitStep : nil
     isWeighted = topology.rule.isWeighted && training.privacy == nil && topology.quorums.workers.count > 1
     usesAllExamples = topology.faults[node]?.usesAllExamples ?? false
     targetedPoison = topology.targetedPoison

@@ -197,6 +197,8 @@ package struct WorkloadRun: Sendable {
   package let common: CommonExamples?
   /// When a worker evaluates the global model on its own data; nil for never.
   package var validation: ValidationSchedule?
+  /// The first gradient with which a worker measures its misfit (`DataCheck`); nil if sites compare no data.
+  package var misfitGradient: Int?
   /// The section `training` of the topology.
   package var training = TrainingParameters()
   /// Whether the rule needs the worker's weight.
@@ -277,6 +279,8 @@ package struct GradientSample: Sendable {
   package var validation: Evaluation?
   /// The shares of the worker's classes, if it adjusts its labels to the servers' reference.
   package var classShares: ClassShares?
+  /// What the worker has measured on its data so far, if sites compare them.
+  package var dataReport: DataReport?
   /// Checksums of the rows that the user's program has taken from common data sets.
   package var shareChecksums: [Int] = []
   /// How often the user's program has reset its optimizer since the previous sample.
@@ -303,7 +307,8 @@ package struct GradientSample: Sendable {
   package func events(step: Int, draw: Int) -> [Event] {
     let weight = Float(weight ?? Double(trainingExamples ?? 1))
     let shares = draw == 0 ? classShares.map(Event.classShares) : nil
-    return [shares, .gradient(step: step, draw: draw, gradient, loss: loss, weight: weight)].compactMap(\.self)
+    let report = draw == 0 ? dataReport.map(Event.measured) : nil
+    return [shares, report, .gradient(step: step, draw: draw, gradient, loss: loss, weight: weight)].compactMap(\.self)
   }
 }
 

@@ -37,6 +37,8 @@ struct PythonRequest: Encodable {
   /// The numbers of a `LabelAdjustment`, if there is one.
   var classWeights: [Double]?
   var logitOffsets: [Float]?
+  /// What to measure on the training data first.
+  var dataCheck: DataCheck.Task?
   /// The directory of a worker's state, and the file or directory of a model.
   var state, path: String?
   /// The time after which the node kills the program, unless it has answered.

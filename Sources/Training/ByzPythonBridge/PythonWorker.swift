@@ -20,6 +20,8 @@ final class PythonWorker {
     let weight: Double?
     /// By class of the model, if the request has asked for them, and the program can adjust its labels.
     let classCounts, publicCounts: [Int]?
+    /// The answer to `PythonRequest.dataCheck`; nil if the program has no examples to measure.
+    let measured: DataCheck.Measurement?
     let skippedExamples: Int?
     /// How often this process has reset the optimizer.
     let resets: Int?
@@ -35,7 +37,7 @@ final class PythonWorker {
     let isEpsilonUnknown: Bool?
 
     enum CodingKeys: String, CodingKey {
-      case loss, examples, shares, decisions, validation, resets, warnings, epsilon, weight
+      case loss, examples, shares, decisions, validation, resets, warnings, epsilon, weight, measured
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
       case isEpsilonUnknown = "is_epsilon_unknown", trainingExamples = "training_examples"
       case classCounts = "class_counts", publicCounts = "public_counts", ledgerEpsilon = "ledger_epsilon"
@@ -49,6 +51,9 @@ final class PythonWorker {
   private(set) var run: WorkloadRun
   let labels: LabelAdjuster?
   private let settings: ProgramSettings
+  private let check: DataCheck?
+  /// What the last request has asked `check` to measure.
+  private var dataTask: DataCheck.Task?
   private var validation: ValidationSchedule?
   /// The resets of the optimizer that the program has reported, and the process that did.
   private var reported = (resets: 0, start: 0)
@@ -69,18 +74,20 @@ final class PythonWorker {
     self.run = run
     validation = run.validation
     settings = ProgramSettings(of: model, in: run)
+    check = DataCheck(in: run)
     labels = LabelAdjuster(run.training.balance, hasPublicExamples: run.training.publicExamples != nil)
   }
 
   /// Makes the request for a gradient. If it includes a validation, that is no longer due.
   func makeRequest(step: Int, draw: Int = 0, poison: Poison? = nil, work: WorkSize? = nil) -> PythonRequest {
-    PythonRequest(
+    dataTask = check?.task(at: step, draw: draw)
+    return PythonRequest(
       task: .gradient, settings: settings, worker: index, batch: work?.batch ?? run.batch, step: step, draw: draw,
       localSteps: work?.localSteps ?? run.localSteps, fullLocalSteps: run.localSteps,
       poison: poison.map(PythonPoison.init),
       validates: draw == 0 && validation?.isDue(before: step) == true,
       savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 }, privacy: run.privacy,
-      classWeights: labels?.adjustment?.weights, logitOffsets: labels?.adjustment?.offsets,
+      classWeights: labels?.adjustment?.weights, logitOffsets: labels?.adjustment?.offsets, dataCheck: dataTask,
       limitMilliseconds: run.stepLimitMilliseconds)
   }
 
@@ -94,6 +101,7 @@ final class PythonWorker {
   func finish(with parameters: Vector, of step: Int) throws -> Evaluation? {
     var request = makeRequest(step: step)
     request.task = .finish
+    request.dataCheck = nil
     if step == run.steps { request.validates = true }
     request.savesState = request.savesState.map { _ in false }
     return try perform(request, at: parameters).answer.validation?.evaluation(by: model.program.path)
@@ -124,6 +132,8 @@ final class PythonWorker {
     sample.shareChecksums = answer.shares ?? []
     labels?.count(answer.classCounts.flatMap { ClassCounts(own: $0, public: answer.publicCounts) })
     labels?.complete(&sample)
+    if let dataTask, let measured = answer.measured { check?.note(measured, of: dataTask, labels) }
+    sample.dataReport = check?.report
     if run.isWeighted, sample.weight == nil, sample.trainingExamples == nil, previousStart == nil {
       sample.warnings.append(
         "it does not tell its number of training examples, so fedavg gives it the weight 1; see "
@@ -159,6 +169,7 @@ extension GradientSample {
     sample.trainingExamples = trainingExamples
     sample.weight = weight
     sample.classShares = classShares
+    sample.dataReport = dataReport
     return sample
   }
 }

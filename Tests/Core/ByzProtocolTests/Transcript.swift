@@ -312,6 +312,7 @@ extension Transcript {
     case .report(.counted(let step, let counts)):
       "counted \(step): "
         + counts.sorted { $0.key < $1.key }.map { "\($0.key) \(describe($0.value))" }.joined(separator: ", ")
+    case .report(.compared(let reports)): "compared \(reports.count) reports"
     case .keepCheckpoint(let step): "keep checkpoint \(step)"
     case .adjustLabels(let reference): "adjust labels to \(reference.values)"
     case .keepSharedCheckpoints(let steps): "keep shared checkpoints \(steps.sorted())"
@@ -349,6 +350,7 @@ extension Transcript {
     case .generation(let vote): "generation \(vote.record.entered) \(vote.record.ready) \(flags(of: vote))"
     case .statements(let topic, let statements): "\(topic) \(statements.map(\.text).joined(separator: " "))"
     case .classShares(let shares): "class shares \(shares.values)"
+    case .dataReports(let reports): "\(reports.count) data reports"
     case .counts(let counts): "counts \(describe(counts))"
     case .ping(let step): "ping \(step)"
     case .pong(let step): "pong \(step)"

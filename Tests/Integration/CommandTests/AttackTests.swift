@@ -161,4 +161,16 @@ import Testing
     #expect(result.status == 64)
     #expect(result.errors.contains(message), "\(result.errors)")
   }
+
+  /// Only the first site is large, so that `fedavg` suffers most if that one attacks.
+  @Test func theWorstSiteIsFoundAndNamed() throws {
+    let result = try Running([
+      "attack", "\(Repository.root)/topologies/mnist.yaml", "--directory", directory, "--attacks", "label-flip",
+      "--rules", "fedavg", "--seeds", "1", "--no-delays", "--set", "training.steps=20", "--set", "servers={count: 1}",
+      "--set", "workers={count: 4, byzantine: 1}", "--set", "data.partition=sizes:exponent=2",
+    ]).wait()
+    #expect(result.status == 0, "\(result.errors)")
+    #expect(result.output.contains("(label-flip by worker-0, 1 seed)"), "\(result.output)")
+    #expect(result.output.contains("--fault worker-0=label-flip"))
+  }
 }

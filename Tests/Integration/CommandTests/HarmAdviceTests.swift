@@ -26,7 +26,7 @@ import Testing
       workers: {count: 1}
       """, to: "t.yaml")
     let first = try summary(of: command, topology, in: "first")
-    #expect(first.findings.first?.sentence.hasPrefix("the test loss rose") == true)
+    #expect(first.findings.first?.sentence(in: nil).hasPrefix("the test loss rose") == true)
     #expect(try summary(of: command, topology, "--set", "training.learning_rate=0.6", in: "second").findings == [])
   }
 
@@ -65,7 +65,7 @@ import Testing
     try writeRecommender()
     let common = try summary(of: "simulate", topology, in: "common")
     #expect(common.workers.allSatisfy { $0.validation?.loss ?? 0 > 0.9 })
-    #expect(common.findings.contains { $0.sentence.contains("updates of customers.weight") })
+    #expect(common.findings.contains { $0.sentence(in: nil).contains("updates of customers.weight") })
     try writeRecommender(with: "local='customers.weight'")
     let local = try summary(of: "simulate", topology, in: "local")
     #expect(local.workers.allSatisfy { $0.validation?.loss ?? 1 < 0.05 })

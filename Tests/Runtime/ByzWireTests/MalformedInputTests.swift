@@ -54,7 +54,7 @@ import Testing
 
   @Test func kind() {
     let known: Set<UInt8> = [
-      1, 2, 3, 4, 5, 6, 13, 16, 17, 18, 19, 20, 21, 22, 32, 33, 35, 36, 37, 38, 39, 40, 41, 42, 43, 64,
+      1, 2, 3, 4, 5, 6, 13, 16, 17, 18, 19, 20, 21, 22, 32, 33, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 64,
     ]
     for kind in 0...UInt8.max where !known.contains(kind) {
       expect(.kind(kind), Self.changed(Self.request, at: 6, to: kind))

@@ -56,6 +56,7 @@ func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) 
   case .generation(let vote): return [header, vote.bytes]
   case .statements(_, let statements): return [header, statements.flatMap(\.bytes)]
   case .classShares(let shares): return [header, shares.bytes]
+  case .dataReports(let reports): return [header, reports.bytes]
   case .counts(let counts): return [header, counts.bytes]
   case .request, .incrementRequest, .ping, .pong, .left, .done: return [header]
   }

@@ -63,7 +63,7 @@ import Testing
   @Test(arguments: [(2, true), (1, false)]) func coordinatesOfSingleWorkers(workers: Int, warns: Bool) throws {
     let rows: [[Float]] = [[1, 0, 0, 1], [0, workers > 1 ? 1 : 0, 0, 1], [0, 0, 0, 1], [0, 0, 0, 1]]
     let (summary, page) = try run(aggregate: Vector([0, 0, 0, 1]), inputs: { _ in rows })
-    #expect(summary.findingLines.contains { $0.contains("discarded 50 % of") } == warns)
+    #expect(summary.findingLines(in: nil).contains { $0.contains("discarded 50 % of") } == warns)
     #expect(page.contains("discarded 50 % of") == warns)
   }
 }

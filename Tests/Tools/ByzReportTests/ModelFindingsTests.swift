@@ -143,7 +143,7 @@ private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation 
   }
 
   @Test func aSuppressedTensorComesWithARemedy() {
-    let sentence = Finding.suppressedTensor(name: "table", discarded: 0.9).sentence
+    let sentence = Finding.suppressedTensor(name: "table", discarded: 0.9).sentence(in: nil)
     #expect(sentence.hasSuffix("keep that tensor at the sites with local="))
   }
 

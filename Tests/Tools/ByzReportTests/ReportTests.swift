@@ -66,7 +66,7 @@ import Testing
       "the models of server-4 differ from the median model by 7.5 times its norm",
       "worker-6 counted little: used in 0 % (the median worker: used in 80 %)",
     ]
-    #expect(history.nodeFindings(workers: []).map(\.sentence) == expected)
+    #expect(history.nodeFindings(workers: []).map { $0.sentence(in: nil) } == expected)
   }
 
   /// The mean of these distances overflows: half of them are far away on one side, half on the other.

@@ -83,7 +83,7 @@ import Testing
   @Test(arguments: [
     ("mda", "worker-6: reversed", nil), ("mda", "worker-5: 'crash:step=10'", nil),
     ("mda", "worker-5: 'reversed:from=20'", nil), ("'python:rules.py:first'", "worker-5: reversed", nil),
-    ("mda", "worker-5-6: reversed", "attacker worker-5, but limits its influence; some harm can remain"),
+    ("mda", "worker-5-6: reversed", "attacker worker-5; a run without the attack shows what that has cost"),
     ("average", "worker-5: reversed", "attacker worker-5; in this run, nothing is proven to limit the harm"),
     ("mda", "worker-4-6: reversed", "attackers worker-4, 5; in this run, nothing is proven to limit the harm"),
   ])
@@ -100,7 +100,7 @@ import Testing
   }
 
   @Test func aRuleThatSelectsNothingHasNotBeenFooled() throws {
-    #expect(try Run(rule: "median", faults: "worker-5: reversed").text.contains("the rule uses all workers, but"))
+    #expect(try Run(rule: "median", faults: "worker-5: reversed").text.contains("the rule uses a part of every update"))
   }
 
   @Test func similarSentencesKeepTheirOwnNumbers() throws {

@@ -76,7 +76,7 @@ import Testing
 
   @Test func injectedFaultsAreFindingsButNoWarnings() throws {
     let summary = try summary(in: fixture(faults: "\nfaults: {worker-3: silent, worker-5: random}"))
-    #expect(summary.findingLines == [])
+    #expect(summary.findingLines(in: nil) == [])
     #expect(summary.findings.map(\.node) == [.worker(3), .worker(5)])
   }
 
@@ -101,8 +101,7 @@ import Testing
     #expect(try finding { $0.deviation = Deviation(distance: 1.2, cosine: 0.4) } == nil)
     #expect(try finding { $0.deviation = Deviation(distance: 1.2, cosine: 0) } != nil)
     #expect(try finding { $0.deviation = Deviation(distance: 3, cosine: 0.5) } != nil)
-    #expect(try finding { $0.weight = 0.6 } == nil)
-    #expect(try finding { $0.weight = 0.2 } != nil)
+    #expect(try finding { $0.weight = 0.2 } == nil)
   }
 
   @Test func neitherItsSizeNorARestartIsGivenAsACause() throws {
@@ -114,6 +113,6 @@ import Testing
     let expected =
       "worker-5 counted little: used in 4 %, weight 1.00, distance 100.0, cosine -0.50, reports 5000 examples (the "
       + "median worker: used in 100 %, weight 1.00, distance 1.0, cosine 0.40, reports 1000 examples)"
-    #expect(reversed?.sentence == expected)
+    #expect(reversed?.sentence(in: nil) == expected)
   }
 }

@@ -5,7 +5,7 @@ from torch import nn
 
 import byzsgd
 
-# The smallest first, since `byzsgd attack` lets the last worker attack.
+# The smallest first.
 HOSPITALS = "switzerland", "va", "hungarian", "cleveland"
 # Most patients lack the later measurements.
 FEATURES = 10

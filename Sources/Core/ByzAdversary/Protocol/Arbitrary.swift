@@ -65,6 +65,7 @@ struct Arbitrary: Fault {
         proportionalTo: (0...shares.values.count - generator.index(below: 2)).map { _ in Double(generator.uniform()) }
       )
       .map(Message.classShares) ?? message
+    case .dataReports(let reports): .dataReports(reports.mapValues { falsified($0) })
     case .request, .incrementRequest, .counts, .ping, .pong, .left: message
     }
   }
@@ -79,6 +80,11 @@ struct Arbitrary: Fault {
         elements[index] = scale * generator.normal() + (isShift ? vector[index] : 0)
       }
     }
+  }
+
+  /// A report that makes its worker stand out.
+  private func falsified(_ report: DataReport) -> DataReport {
+    DataReport(sizes: report.sizes.map { ~$0 }, misfit: .max)
   }
 
   /// Changes a signed statement, or adds a second one as if its author had equivocated.
@@ -106,7 +112,7 @@ struct Arbitrary: Fault {
       return .agreement(moved)
     case .input(let instance, let vector, let author):
       return .input(InstanceID(instance.kind, step: max(instance.step + shift, 0)), vector, of: author)
-    case .resumption, .generation, .statements, .counts, .classShares, .done: return message
+    case .resumption, .generation, .statements, .counts, .classShares, .dataReports, .done: return message
     case .ping(let step), .pong(let step): return .pong(step: max(step + shift, 0))
     }
   }

@@ -58,6 +58,8 @@ package struct ProtocolConfiguration: Sendable {
   package let work: WorkSize
   /// By worker: a server of its own site, which sends it every model.
   package var homeServers: [NodeID: NodeID] = [:]
+  /// Whether workers exchange `DataReport`s.
+  package var comparesData = false
   package var hooks = Hooks()
   package var resources = Resources()
   /// Whether this server sends all models whole, as Byzantine ones may.
@@ -229,6 +231,9 @@ package struct ProtocolConfiguration: Sendable {
       return agreementParameters(of: message.instance).map(message.fits) == true ? nil : .unexpected
     case .classShares(let shares):
       return sender.role != receiver.role && shares.values.count <= maxClasses ? nil : .unexpected
+    case .dataReports(let reports):
+      let isOwn = sender.role == .server || reports.keys.allSatisfy { $0 == sender }
+      return comparesData && isOwn && reports.keys.allSatisfy(quorums.contains) ? nil : .unexpected
     case .ping, .pong: return agreesOnInputs ? nil : .unexpected
     case .input(let instance, let vector, let author):
       guard agreementParameters(of: instance) != nil, author.role == instance.kind.sender else { return .unexpected }

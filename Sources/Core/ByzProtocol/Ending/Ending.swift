@@ -1,7 +1,7 @@
 import ByzAggregation
 import ByzNumerics
 
-/// The outermost machine of an honest node. It ends the run when the node has a *result*: the final model with its
+/// Wraps the machines that train and sign. It ends the run when the node has a *result*: the final model with its
 /// certificate (`FinalSignatures`). These rules hold in every phase and generation of the wrapped machine:
 ///
 /// 1. **Anyone serves the result.** A node offers its certificate (`Message.done`) to each peer that is not done, and

@@ -42,14 +42,15 @@ import ByzNumerics
 ///     }
 ///
 /// A node's machine has layers, each of which wraps the one before it. `ProtocolConfiguration.honestMachine` builds
-/// the first four.
+/// the first five.
 ///
 /// 1. `ServerMachine` or `WorkerMachine` trains.
 /// 2. `GenerationMachine` replaces that machine when the run continues after restarts.
 /// 3. `SigningMachine` decides what the node may sign. It is outside, since what a node has signed outlives a
 ///    generation.
 /// 4. `Ending` gets the final model and its certificate, serves them, and ends the node.
-/// 5. The faults of a Byzantine node rewrite all of their actions.
+/// 5. `ReportRelay` exchanges what workers have measured on their data.
+/// 6. The faults of a Byzantine node rewrite all of their actions.
 ///
 /// No requirement has a default, so a wrapper that forgets to forward one does not compile.
 package protocol Machine: Sendable {
@@ -100,6 +101,8 @@ package enum Event: Sendable {
   case gradient(step: Int, draw: Int, Vector, loss: Double, weight: Float = 1)
   /// The shares of the classes in a worker's examples. If it can adjust its labels, this precedes each `gradient`.
   indirect case classShares(ClassShares)
+  /// What a worker has measured on its data. If sites compare their data, this precedes each `gradient`.
+  indirect case measured(DataReport)
   /// The worker's own training loop has ended. This event replaces the gradient of `step`.
   case left(step: Int)
   /// A timer that `Action.schedule` started has fired.
@@ -232,6 +235,8 @@ package enum Report: Sendable {
   /// How many momentums up to `step` arrived in time and were used. A server reports its counts for all workers. A
   /// worker reports the median of the counts that servers sent it.
   case counted(step: Int, [NodeID: MomentumCounts])
+  /// The workers' reports on their data, as far as this node believes them. They replace all earlier ones.
+  case compared(DataReports)
   /// A notable event, such as a missed deadline, while collecting the inputs of `step` or of the gather after it.
   case inputs(step: Int, InputReport)
 

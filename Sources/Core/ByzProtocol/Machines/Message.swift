@@ -81,6 +81,8 @@ package enum Message: Hashable, Sendable {
   indirect case counts(MomentumCounts)
   /// From a worker, the shares of its classes. From a server, the reference to which workers adjust their labels.
   indirect case classShares(ClassShares)
+  /// From a worker, the report on its own data. From a server, the last one that it has got from each worker.
+  case dataReports(DataReports)
   /// The sender takes no part in `step` and later ones (`Departures`).
   case left(step: Int)
   /// The sender needs nothing more: it has the final model with this certificate. That is empty in a run without
@@ -95,7 +97,7 @@ package enum Message: Hashable, Sendable {
       step
     case .agreement(let message): message.instance.step
     case .input(let instance, _, _): instance.step
-    case .resumption, .generation, .statements, .counts, .classShares, .done: nil
+    case .resumption, .generation, .statements, .counts, .classShares, .dataReports, .done: nil
     }
   }
 

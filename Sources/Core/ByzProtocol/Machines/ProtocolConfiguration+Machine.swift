@@ -34,6 +34,7 @@ extension ProtocolConfiguration {
       machine = GenerationMachine(trainer, self, start: start, newest: newest, makeMachine: resumed)
     }
     if let signing { machine = SigningMachine(machine, self, signing) }
-    return Ending(machine, self, signing, after: previous, newest: newest)
+    machine = Ending(machine, self, signing, after: previous, newest: newest)
+    return comparesData ? ReportRelay(machine, self) : machine
   }
 }

@@ -49,7 +49,7 @@ extension ServerMachine {
       return inputs.exclude(peer, at: now) + advance()
     // Timers whose wait is over, and events for workers or faulty nodes.
     case (_, .timer), (_, .gradient), (_, .left), (_, .start), (_, .overheard), (_, .restored), (_, .cannotSign),
-      (_, .vouched), (_, .classShares), (.lingering, .reconnected):
+      (_, .vouched), (_, .classShares), (_, .measured), (.lingering, .reconnected):
       return []
     }
   }
@@ -99,7 +99,7 @@ extension ServerMachine {
       inputs.agreement?.receivePong(of: step, from: sender, at: now)
       return []
     case .request(.momentum, _), .counts, .increment, .forwarded, .statements, .generation,
-      .vector(.finalModel, _, _), .request(.finalModel, _), .done:
+      .vector(.finalModel, _, _), .request(.finalModel, _), .done, .dataReports:
       // `rejection` drops the first three, which only workers get. The wrappers handle the rest.
       return []
     case .resumption(let vote):

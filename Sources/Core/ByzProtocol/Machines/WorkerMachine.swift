@@ -180,7 +180,7 @@ package struct WorkerMachine: TrainingMachine {
       return peer.role == .server ? exclude(peer) : []
     // Gradients and timers that are no longer needed, and events for servers or faulty nodes.
     case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard), (_, .restored),
-      (_, .cannotSign), (_, .saved), (_, .listed), (_, .vouched), (_, .classShares):
+      (_, .cannotSign), (_, .saved), (_, .listed), (_, .vouched), (_, .classShares), (_, .measured):
       return []
     }
   }
@@ -224,7 +224,8 @@ package struct WorkerMachine: TrainingMachine {
     case .classShares(let shares):
       reference.take(shares, from: sender)
       return []
-    case .incrementRequest, .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation, .done:
+    case .incrementRequest, .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation, .done,
+      .dataReports:
       // `rejection` drops what only servers get. The wrappers handle the rest.
       return []
     case .left(let step):

@@ -116,6 +116,28 @@ class JoinedRun:
         """
         return AdjustedLabels(self.loop.labels if self.loop else LabelExchange(), labels, classes)
 
+    def compare(self, data: Any, loss: Any = None) -> None:
+        """Lets the run compare this site's training data with those of the others, and name a site that seems wrong.
+
+        Call it once, before the training loop. All sites learn the rounded size of each input column, and how well the
+        model fits this site's worst classes. Private runs and runs with fewer than three workers compare nothing.
+
+        Args:
+            data: The training examples, in any form that `data` of `byzsgd.train` may return. The model must take their
+                inputs as they are.
+            loss: The loss of a classifier, as for `byzsgd.train`. Without it, only the inputs are compared.
+
+        Raises:
+            ProgramError: In a run, `data` has no examples by index.
+
+        Examples:
+            ```python
+            run.compare(dataset, loss=F.cross_entropy)
+            ```
+        """
+        if self.loop:
+            self.loop.compare(data, loss)
+
     def epochs(self, count: int | range, *parts: Any) -> Iterator[int]:
         """Replaces `range(count)`, as in `for epoch in run.epochs(5, optimizer, scheduler)`.
 

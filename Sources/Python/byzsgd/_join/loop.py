@@ -12,9 +12,13 @@ from typing import Any
 import torch
 from torch.utils.data import RandomSampler, WeightedRandomSampler
 
-from .._data.names import classes_of, misnumbered
+from .._data.alignment import Alignment
+from .._data.names import Names, classes_of, misnumbered
 from .._errors import ProgramError, log, warn
 from .._model import generators
+from .._model.calls import Caller
+from .._model.data_check import measure_data
+from .._model.examples import Examples
 from .._model.frozen import Fingerprint
 from .._model.network import Network, copies
 from .._model.outside import check_trained, tensors_outside
@@ -37,6 +41,7 @@ class PendingAnswer:
     request: GradientRequest
     validation: dict[str, Any] | None = None
     losses: list[Any] = dataclasses.field(default_factory=list)
+    measured: dict[str, Any] | None = None
 
 
 class Loop:
@@ -76,6 +81,8 @@ class Loop:
         self._ranges: list[list[int]] = []
         # The tensors outside of the model on which the loss has depended, such as those of a teacher.
         self._outside: list[tuple[torch.Tensor, Fingerprint]] = []
+        # What `run.compare` has got.
+        self._compared: tuple[Caller, Examples] | None = None
         self._worker = first.worker
         self._bridge = Bridge.open()
         self._requests = requests
@@ -97,6 +104,21 @@ class Loop:
         self.runtime.keep(parts, self.machine.schedule_start)
         if self.runtime.progress is None:
             self.machine.reject_saved_state()
+
+    def compare(self, data: Any, loss: Any) -> None:
+        """As `run.compare`."""
+        origin = "the data of run.compare"
+        names = self._bridge.names or Names()
+        examples = Examples(data, origin, alignment=Alignment(origin, names, None))
+        self._compared = Caller(self.runtime.network.module, loss), examples
+        # After a step, the module no longer has the global model. The next request asks again.
+        if not self._pending.losses and not self.machine.has_ended:
+            self._pending.measured = self._measure_data(self._pending.request)
+
+    def _measure_data(self, request: GradientRequest) -> dict[str, Any] | None:
+        if not request.data_check or not self._compared:
+            return None
+        return measure_data(self.runtime.network, *self._compared, request)
 
     def epoch_numbers(self, numbers: range) -> range:
         """The numbers of the epochs in the script's next loop, for which it has asked with `numbers`.
@@ -247,13 +269,13 @@ class Loop:
         self.global_model: GlobalModel = GlobalModel(self.runtime.network, request.parameters)
         self.labels.weights = request.class_weights
         self.labels.offsets = request.logit_offsets
+        pending = PendingAnswer(request, measured=self._measure_data(request))
         if request.validates and self._validate:
             network = self.runtime.network
             with network.using(copies(network.local)):
-                validation = testing.validate(network, self._validate, request.worker.seed)
+                pending.validation = testing.validate(network, self._validate, request.worker.seed)
             network.load(request.parameters)
-            return PendingAnswer(request, validation)
-        return PendingAnswer(request)
+        return pending
 
     def _send_change(self) -> None:
         pending = self._pending
@@ -269,6 +291,7 @@ class Loop:
             validation=pending.validation,
             training_examples=self._training_examples,
             class_counts=self.labels.counts if pending.request.counts_classes else None,
+            measured=pending.measured,
             resets=self.runtime.resets,
             steps_alone=None if follows_run else alone,
         )

@@ -52,6 +52,7 @@ class Caller:
     def __init__(self, module: torch.nn.Module, loss: Any) -> None:
         self._module = module
         self._loss = with_targets(loss)
+        self.has_loss = loss is not None
         self._max_inputs = arity(module).max
         self._min_targets = max(1, arity(loss).required - 1)
         types = [tensor.dtype for tensor in module.parameters()]

@@ -118,6 +118,8 @@ class GradientRequest:
     # If labels are adjusted, by class: how many times as often as usual to draw an example, and the logit's offset.
     class_weights: list[float] | None = None
     logit_offsets: list[float] | None = None
+    # Asks for `measured` in the answer: on how many `examples` at most, and whether with their `losses`.
+    data_check: dict[str, Any] | None = None
     # The run's public examples, if it has any: how many to draw, or the absolute path of their file.
     public_count: int | None = None
     public_path: str | None = None
@@ -206,6 +208,8 @@ class GradientAnswer:
     # If the worker can adjust its labels: its own examples or a sample of them, and the public ones, by class.
     class_counts: list[int] | None = None
     public_counts: list[int] | None = None
+    # A result of `data_check.measure_data`.
+    measured: dict[str, Any] | None = None
 
 
 def fields_of(kind: Any, values: Mapping[str, Any]) -> dict[str, Any]:

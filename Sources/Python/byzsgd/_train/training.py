@@ -17,6 +17,7 @@ from .._data.names import Names
 from .._data.shares import Worker
 from .._errors import NoExamples, ProgramError, warn
 from .._model.classes import ClassMetrics
+from .._model.data_check import measure_data
 from .._model.examples import Examples
 from .._model.generators import seeded
 from .._model.loss_sample import LossSample
@@ -155,6 +156,7 @@ class Training:
         ]
         if not own.is_screened and isinstance(batches[0], Batch):
             batches[0].screen()
+        measured = measure_data(runtime.network, runtime.network.caller, own, request) if request.data_check else None
         if self.program.optimizer:
             losses = self.optimize(worker, batches, request)
         elif request.descent:
@@ -177,6 +179,7 @@ class Training:
             validation,
             training_examples=len(own),
             **labels.count(request) if labels else {},
+            measured=measured,
             left_out=len(own.skipped),
             resets=runtime.resets,
         )

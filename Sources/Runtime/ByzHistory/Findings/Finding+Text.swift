@@ -1,14 +1,31 @@
 import ByzMetrics
+import ByzProtocol
 import ByzSystem
 import ByzText
+import ByzTopology
 import Foundation
 
 extension Finding {
   /// The sentence that follows a list of findings.
   package static let reference = "for possible causes and remedies, see Documentation/reference/findings.md"
 
+  /// The same for those that are `isAboutData`.
+  package static let dataReference = "this is no proof of a mistake; see Documentation/guides/wrong-site.md"
+
+  /// What the named site should look at; nil unless the finding `isAboutData`.
+  package var advice: String? {
+    switch self {
+    case .oversizedInputs: "check the unit, the scaling, the order of the columns, and the code for missing values"
+    case .misfitLabels: "check what the labels mean, their order, and how the inputs are prepared"
+    default: nil
+    }
+  }
+
   /// What was measured, and for some findings a setting that helps. It has no full stop.
-  package var sentence: String {
+  ///
+  /// - Parameter topology: has the names of the sites; nil to name only nodes.
+  package func sentence(in topology: Topology?) -> String {
+    func name(_ node: NodeID) -> String { topology?.label(of: node) ?? "\(node)" }
     switch self {
     case .risenLoss(let data, let initial, let last):
       return "the \(data) loss rose from \(readable(initial)) to \(readable(last))"
@@ -18,7 +35,7 @@ extension Finding {
       return "the rule discarded \(percent(discarded)) of some workers' updates of \(name.sanitized), in coordinates "
         + "that few workers change; if each site has rows of its own, keep that tensor at the sites with local="
     case .identicalUpdates(let workers):
-      return "\(shortList(workers.map(\.description))) sent identical updates in most steps"
+      return "\(shortList(workers.map(name))) sent identical updates in most steps"
     case .differingEvaluations(let metric, let round, let lowest, let highest):
       return "evaluate_fn gave the workers different results: in round \(round), the \(metric.sanitized) was from "
         + "\(readable(lowest)) to \(readable(highest))"
@@ -27,16 +44,28 @@ extension Finding {
       return "the app's server sent different configurations at different workers, first seen in round \(round): "
         + names
     case .lateWorker(let node, let arrived, let pace):
-      return "\(node) arrived in time in \(percent(arrived)) of the steps\(pace.map { ": \($0.text)" } ?? "")"
+      return "\(name(node)) arrived in time in \(percent(arrived)) of the steps\(pace.map { ": \($0.text)" } ?? "")"
     case .slowWorker(let node, let pace):
-      return "\(node) holds up the run: \(pace.text)"
+      return "\(name(node)) holds up the run: \(pace.text)"
     case .lateAttacker(let node, let arrived):
-      return "the attack of \(node) arrived in time in only \(percent(arrived)) of the steps, so this run does not "
+      return
+        "the attack of \(name(node)) arrived in time in only \(percent(arrived)) of the steps, so this run does not "
         + "show that the rule withstands it"
     case .underusedWorker(let node, let own, let usual):
-      return "\(node) counted little: \(own.text) (the median worker: \(usual.text))"
+      return "\(name(node)) counted little: \(own.text) (the median worker: \(usual.text))"
     case .distantServer(let node, let distance):
-      return "the models of \(node) differ from the median model by \(readable(distance, digits: 2)) times its norm"
+      return
+        "the models of \(name(node)) differ from the median model by \(readable(distance, digits: 2)) times its norm"
+    case .oversizedInputs(let node, let columns, let factor):
+      let what = columns.count == 1 ? "the input column" : "the input columns"
+      let subject = columns.isEmpty ? "the inputs" : "\(what) \(shortList(columns.map { $0.sanitized }))"
+      return "the data of \(name(node)) differ: \(subject) \(columns.count == 1 ? "is" : "are") "
+        + "\(columns.count > 1 ? "up to " : "")\(readable(factor, digits: 2)) times as large as usual"
+    case .misfitLabels(let node, let classes, let factor):
+      let names = classes.map { $0.sanitized }.listed(or: "and")
+      let subject = classes.isEmpty ? "its worst classes" : "its class\(classes.count == 1 ? "" : "es") \(names)"
+      return "the labels of \(name(node)) do not fit the model: the loss on \(subject) is "
+        + "\(readable(factor, digits: 2)) times as high as usual"
     }
   }
 }

@@ -29,10 +29,14 @@ package enum Finding: Codable, Equatable, Sendable {
   case slowWorker(node: NodeID, pace: Pace)
   /// An injected attack was mostly too late to have an effect.
   case lateAttacker(node: NodeID, arrived: Double)
-  /// The rule rarely used a worker's momentums that arrived in time, or gave them little weight.
+  /// The rule rarely used a worker's momentums that arrived in time.
   case underusedWorker(node: NodeID, own: Influence, usual: Influence)
   /// A server's models were far from the median model. The distance is divided by that model's norm.
   case distantServer(node: NodeID, distance: Double)
+  /// These input columns of a worker are far larger than at other sites, the first one by `factor`.
+  case oversizedInputs(node: NodeID, columns: [String], factor: Double)
+  /// The model's loss on these classes of a worker is `factor` times what is usual for a site's worst classes.
+  case misfitLabels(node: NodeID, classes: [String], factor: Double)
 
   /// How long a worker needs from a model to its momentum, and the settings that would fit that.
   package struct Pace: Codable, Equatable, Sendable {
@@ -61,7 +65,8 @@ package enum Finding: Codable, Equatable, Sendable {
       .differingConfigurations:
       nil
     case .lateWorker(let node, _, _), .slowWorker(let node, _), .lateAttacker(let node, _),
-      .underusedWorker(let node, _, _), .distantServer(let node, _):
+      .underusedWorker(let node, _, _), .distantServer(let node, _), .oversizedInputs(let node, _, _),
+      .misfitLabels(let node, _, _):
       node
     }
   }
@@ -74,6 +79,20 @@ package enum Finding: Codable, Equatable, Sendable {
     }
   }
 
+  /// Whether a site's data differ from the others'. All sites see these findings.
+  package var isAboutData: Bool {
+    switch self {
+    case .oversizedInputs, .misfitLabels: true
+    default: false
+    }
+  }
+
+  /// The same for two findings that need only one warning while the run continues.
+  package var subject: String {
+    let kind = if case .misfitLabels = self { "labels" } else { isAboutData ? "inputs" : "time" }
+    return "\(kind) of \(node?.description ?? "the model")"
+  }
+
   /// Whether a loss has grown by many times its initial value. The minimum is for a loss that begins near 0, whose
   /// noise is many times that loss.
   package var isExplodedLoss: Bool {
@@ -84,11 +103,11 @@ package enum Finding: Codable, Equatable, Sendable {
 
 extension RunSummary {
   /// The findings that deserve a warning. It is no news that a faulty or lost node stands out, and the table of the
-  /// nodes shows it. A site is warned only of its own nodes.
+  /// nodes shows it. A site is warned only of its own nodes, and of any site's data.
   package var unexpectedFindings: [Finding] {
     let healthy = Set((servers + workers).filter { $0.fault == nil }.map(\.id)).subtracting(lost)
     return findings.filter { finding in
-      guard let node = finding.node?.description else { return true }
+      guard let node = finding.node?.description, !finding.isAboutData else { return true }
       if case .lateAttacker = finding { return !lost.contains(node) }
       return healthy.contains(node)
     }

@@ -12,7 +12,13 @@ extension RunHistory {
   /// - Parameter workers: the summaries of the workers; empty while the run is unfinished.
   package func nodeFindings(workers: [RunSummary.Node]) -> [Finding] {
     let seen = isLedByWorkers ? countedObservations : observations(of: workers)
-    return distantServers + seen.compactMap { lateAttack(in: $0) ?? $0.finding(in: topology) }
+    let reports = directory.dataReports(in: topology)
+    let ofWorkers = seen.compactMap { lateAttack(in: $0) ?? $0.finding(in: topology) }.filter { finding in
+      // The rule also leaves out honest sites with unusual data. The misfit tells whether the model suits them anyway.
+      guard case .underusedWorker(let worker, _, _) = finding, topology.isHonest(worker) else { return true }
+      return reports[worker].map { $0.misfit == nil && step > topology.training.misfitStep + 1 } ?? true
+    }
+    return topology.dataFindings(in: reports) + distantServers + ofWorkers
   }
 
   /// What the servers have told the workers of a site that `isLedByWorkers`. Only that compares them with others.

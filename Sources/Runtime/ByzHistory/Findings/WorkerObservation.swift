@@ -23,8 +23,6 @@ struct WorkerObservation {
   private static let minSteps = 50
   /// A busy host causes shorter delays than this, in seconds.
   private static let minDelay = 0.25
-  /// With equal data, chance leads below this share of the usual weight only if the model has very few parameters.
-  private static let minWeight = 0.4
   /// With equal data, the least used worker stays below this `Deviation.distance`.
   private static let minDistance = 1.5
   /// Below this share of the usual use, a worker is named whatever its deviation is. Equal data rarely lead so low.
@@ -35,7 +33,7 @@ struct WorkerObservation {
     guard steps >= MomentumCounts.minSteps else { return nil }
     let pace = neededSeconds >= 1.25 * usualSeconds && usualSeconds > 0 ? pace(in: topology) : nil
     if isLate(in: topology) { return .lateWorker(node: worker, arrived: arrived, pace: pace) }
-    if isLeftOut || hasLowWeight { return .underusedWorker(node: worker, own: own, usual: usual) }
+    if isLeftOut { return .underusedWorker(node: worker, own: own, usual: usual) }
     return neededSeconds - usualSeconds < Self.minDelay ? nil : pace.map { .slowWorker(node: worker, pace: $0) }
   }
 
@@ -59,11 +57,6 @@ struct WorkerObservation {
     let isAwaited = topology.isSynchronous || slowdown < 1 + topology.settings.graceShare
     if !isAwaited, topology.keepsServersInStep, share <= ProtocolSettings.maxGraceShare { pace.graceShare = share }
     return pace
-  }
-
-  private var hasLowWeight: Bool {
-    guard steps >= Self.minSteps, let weight = own.weight, let usualWeight = usual.weight else { return false }
-    return weight < Self.minWeight * usualWeight
   }
 
   private var isLeftOut: Bool {

@@ -222,6 +222,14 @@ package final class NodeRecord {
     case .counted(_, let counts):
       known.momentums = counts[id]
       return write(report)
+    case .compared(let reports):
+      // A site may have only a worker. The directory of a whole run has the servers' files.
+      guard id.role == .server || topology.nodes[id]?.resolvedSite != nil else { return }
+      return queue.perform(isHeavy: true) { [id, directory, logger] in
+        do { try directory.write(reports, of: id) } catch {
+          logger?.warning("\(error); the sites' data are not compared")
+        }
+      }
     case .inputs(_, .waited(let peer, let milliseconds)):
       known.waited = (known.waited ?? [:]).merging(["\(peer)": Double(milliseconds) / 1000], uniquingKeysWith: +)
       return

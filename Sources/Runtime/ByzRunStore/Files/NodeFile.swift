@@ -85,6 +85,8 @@ package struct NodeFile: Sendable {
   package static let summary = NodeFile(name: "summary.json", audience: .partners) { _ in 1 << 20 }
   /// The `NodeSummary.PrivatePart`.
   package static let privateSummary = NodeFile(name: "private-summary.json", audience: .owner) { _ in 1 << 20 }
+  /// The `DataReports` that the node believes. They describe the partners' data, so no archive has them.
+  static let dataReports = NodeFile(name: "data-reports.json", audience: .owner) { 8192 * $0.quorums.workers.count }
   /// The terms that a site's node runs. A certificate needs them.
   package static let terms = NodeFile(name: "terms.txt", audience: .partners) { _ in 16 << 20 }
   /// The complete topology of a node that was started without a launcher.
@@ -112,10 +114,8 @@ package struct NodeFile: Sendable {
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
     metrics, recent, log, events, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
-    shares, commonStep, sharedStep, topology, terms, evidence, signatures, privateSummary, summary, lock, injection,
-    links,
-    heartbeat,
-    exitStatus,
+    shares, commonStep, sharedStep, topology, terms, evidence, signatures, dataReports, privateSummary, summary, lock,
+    injection, links, heartbeat, exitStatus,
   ]
 }
 

@@ -29,7 +29,7 @@ extension ValidatedModel? {
     case .rejected:
       self = nil
       return nil
-    case .updated, .adopted, .resumed, .nonFinite, .counted, .forged, .inputs:
+    case .updated, .adopted, .resumed, .nonFinite, .counted, .compared, .forged, .inputs:
       return nil
     }
   }

@@ -49,7 +49,7 @@ extension Checker {
       if nodes[number].waits.contains(where: { $0.step <= step }) { setWaits(of: number, step: step + 1) }
       advance(number, to: step + 1)
     // The worker continues with another model, or with its previous momentum.
-    case .rejected, .nonFinite: break
+    case .rejected, .nonFinite, .compared: break
     // Only faulty nodes report this.
     case .forged: break
     case .inputs(let step, .sentHash(of: let model)):

@@ -75,7 +75,7 @@ struct EquivocationChecker {
     case .estimated(let step, _, let contributors, _, _), .adopted(let step, _, let contributors):
       subject = .vector(.model, step: step)
       authors = contributors
-    case .resumed, .rejected, .forged, .nonFinite, .counted, .inputs: return
+    case .resumed, .rejected, .forged, .nonFinite, .counted, .compared, .inputs: return
     }
     defer {
       acceptedHashes[node] = acceptedHashes[node]?.filter { key, _ in

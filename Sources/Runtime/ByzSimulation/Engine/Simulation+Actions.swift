@@ -98,7 +98,7 @@ extension Simulation {
       // Attackers can use up both waits for the start. As for the servers, a stall then counts from the first gather.
       if case .inputs(0, .sentHash) = report, isHonest[node] { lastProgress = now }
       switch report {
-      case .counted, .inputs: return
+      case .counted, .compared, .inputs: return
       default: break
       }
       // A worker reaches the last step only with the final model.
@@ -176,6 +176,7 @@ extension Report {
     case .estimated(let step, _, _, _, _), .forged(let step, _, _): step + 1
     case .rejected(let step, _, _), .nonFinite(let step), .counted(let step, _): step
     case .inputs(let step, _): step
+    case .compared: 0
     }
   }
 }

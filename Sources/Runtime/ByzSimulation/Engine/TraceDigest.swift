@@ -79,7 +79,8 @@ extension TraceDigest {
       add(draw)
     case .event(.left): add(15)
     // The messages that cause and follow a notice cover it.
-    case .notified, .warned, .event(.classShares), .event(.restored), .event(.saved), .event(.listed),
+    case .notified, .warned, .event(.classShares), .event(.measured), .event(.restored), .event(.saved),
+      .event(.listed),
       .event(.cannotSign), .event(.vouched):
       break
     case .entered(let generation, _): add(16 << 32 | generation)
@@ -140,6 +141,7 @@ extension TraceDigest {
       add(24 << 32)
       add(counts)
     case .classShares: add(64 << 32)
+    case .dataReports: add(65 << 32)
     case .increment(let step, _): add(62 << 32 | step)
     case .incrementRequest(let step, let base):
       add(63 << 32 | step)
@@ -203,6 +205,7 @@ extension TraceDigest {
       add(areOverheard ? 1 : 0)
     case .nonFinite: add(2)
     case .inputs: add(3)
+    case .compared(let reports): add(reports.count)
     case .counted(_, let counts):
       for (_, counts) in counts.sorted(by: { $0.key < $1.key }) { add(counts) }
     }

@@ -28,7 +28,12 @@ package struct Codec: Sendable {
   package var maxFrameBytes: Int {
     max(
       WireFormat.maxFrameBytes(dimension: gatherLength), areVectorsSigned ? maxStatementsBytes : 0,
-      configuration.maxAgreementMessageBytes, usesPieces ? 0 : configuration.momentumBytes, maxSharesBytes)
+      configuration.maxAgreementMessageBytes, usesPieces ? 0 : configuration.momentumBytes, maxSharesBytes,
+      maxReportsBytes)
+  }
+
+  private var maxReportsBytes: Int {
+    configuration.comparesData ? DataReport.maxLength * configuration.quorums.workers.count : 0
   }
 
   private var maxSharesBytes: Int { ClassShares.bytesPerClass * configuration.maxClasses }
@@ -110,6 +115,7 @@ extension Codec {
     case .statements(let topic, _): header(.statements, elements: Int(topic.rawValue))
     case .counts: header(.counts)
     case .classShares: header(.classShares)
+    case .dataReports: header(.dataReports)
     case .ping(let step): header(.ping, step: step)
     case .pong(let step): header(.pong, step: step)
     case .left(let step): header(.left, step: step)
@@ -330,6 +336,11 @@ extension Codec {
       guard let payload, payload.count <= maxSharesBytes else { throw .payloadLength(payload?.count ?? 0) }
       guard let shares = ClassShares(payload) else { throw .classShares }
       return .classShares(shares)
+    case .dataReports:
+      try requireNothing(in: fields, nil)
+      guard let payload, payload.count <= maxReportsBytes else { throw .payloadLength(payload?.count ?? 0) }
+      guard let reports = DataReports(payload) else { throw .dataReports }
+      return .dataReports(reports)
     case .ping: return .ping(step: try step(of: fields, without: payload))
     case .pong: return .pong(step: try step(of: fields, without: payload))
     case .left: return .left(step: try step(of: fields, without: payload))

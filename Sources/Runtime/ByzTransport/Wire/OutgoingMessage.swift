@@ -85,6 +85,7 @@ extension Message {
     case .statements(_, let statements), .done(let statements): SharedBytes(statements.flatMap(\.bytes))
     case .counts(let counts): SharedBytes(counts.bytes)
     case .classShares(let shares): SharedBytes(shares.bytes)
+    case .dataReports(let reports): SharedBytes(reports.bytes)
     case .request, .incrementRequest, .ping, .pong, .left: nil
     }
   }

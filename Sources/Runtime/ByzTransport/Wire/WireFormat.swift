@@ -13,7 +13,7 @@ import ByzProtocol
 /// | offset | bytes | field                                                      |
 /// | -----: | ----: | ---------------------------------------------------------- |
 /// |      0 |     4 | magic: the characters `BYZS`                               |
-/// |      4 |     2 | version, 17                                                |
+/// |      4 |     2 | version, 18                                                |
 /// |      6 |     1 | kind                                                       |
 /// |      7 |     1 | role of the sender: 0 server, 1 worker                     |
 /// |      8 |     4 | index of the sender in its role                            |
@@ -85,6 +85,8 @@ package enum WireFormat {
     case claims = 42
     /// The payload is `ClassShares`.
     case classShares = 43
+    /// The payload is `DataReports`.
+    case dataReports = 44
     /// The peer's topology differs. The payload is the digest that it sent.
     case refusal = 64
 
@@ -98,7 +100,7 @@ package enum WireFormat {
       case .finalModel, .finalModelRequest: true
       case .momentumAgreement, .gatherAgreement, .momentumInput, .gatherInput, .gatherModelHash, .ping, .pong: false
       case .modelHash, .resumption, .generation, .statements, .counts, .left, .done, .hello, .refusal,
-        .credit, .claims, .classShares:
+        .credit, .claims, .classShares, .dataReports:
         false
       }
     }
@@ -150,6 +152,8 @@ package enum WireError: Error, Equatable, Sendable {
   case counts
   /// The payload is not valid `ClassShares`.
   case classShares
+  /// The payload is not valid `DataReports`.
+  case dataReports
   /// No server of the run can send the `AgreementMessage` in the payload.
   case agreement
   /// No node can say this about its links.
@@ -171,6 +175,7 @@ package enum WireError: Error, Equatable, Sendable {
     case .statement: "statement"
     case .counts: "counts"
     case .classShares: "classShares"
+    case .dataReports: "dataReports"
     case .agreement: "agreement"
     case .claims: "claims"
     }

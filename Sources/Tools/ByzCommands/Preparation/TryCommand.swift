@@ -103,7 +103,7 @@ struct TryCommand: Command {
       note("\(program) \(outcome.rawValue): \(reasons.joined(separator: "; "))")
       return outcome.exitStatus
     }
-    if let rise { throw Failure(description: "\(program): \(rise.sentence); \(Finding.reference)") }
+    if let rise { throw Failure(description: "\(program): \(rise.sentence(in: topology)); \(Finding.reference)") }
     // The user has not chosen the single server and worker.
     let aboutNodes = topology.quorums.warnings(under: topology.rule, topology.settings)
     let warnings = summary.warnings.filter { !aboutNodes.contains($0) && !Display.hasShownBesideOutput($0) }
@@ -114,7 +114,8 @@ struct TryCommand: Command {
       .map(\.shellQuoted)
     var lines = ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
     lines += RoundResults(of: topology, in: directory).updated().lines + summary.fallbackLines
-    lines += summary.findingLines + warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
+    lines +=
+      summary.findingLines(in: topology) + warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
     lines +=
       summary.outputLines(in: directory) + [
         "To save the model: \(executableName) export \(export.joined(separator: " "))"

@@ -46,6 +46,13 @@ struct ProposeCommand: Command {
       valueName: "earlier.proposal"), completion: .file(extensions: [Proposal.fileExtension]))
   var earlier: String?
 
+  @Option(
+    name: .customLong("drop"),
+    help: ArgumentHelp(
+      "Leave out the nodes of this site. With --continue, the others go on from their last model. Repeatable.",
+      valueName: "site"))
+  var droppedSites: [String] = []
+
   @OptionGroup var arguments: ProgramArguments
   @OptionGroup var fields: FieldOverrides
   @OptionGroup var code: CodeOption
@@ -80,7 +87,9 @@ struct ProposeCommand: Command {
     let assignments = fields.assignments + arguments.assignments
     let defaults = previous?.keptFields ?? []
     let read = try checkingUsage {
-      try TopologyDraft(file: topology, overriding: assignments, assuming: defaults).topology
+      let draft = try TopologyDraft(file: topology, overriding: assignments, assuming: defaults)
+      if droppedSites.isEmpty { return draft.topology }
+      return try draft.dropping(droppedSites, overriding: assignments, assuming: defaults)
     }
     let consent = try code.choice().consent(beside: topology, assignments: assignments)
     try consent.checkNeed(in: [read], from: topology)

@@ -16,7 +16,8 @@ struct AttackCommand: Command {
     discussion: """
       Simulates the topology without an attack, and then under each strong known attack, with as many attackers as it \
       tolerates. Faults in the topology are ignored. Attacks of workers are also tried while honest workers are \
-      delayed. The worst attacks are repeated with more seeds. You can also compare defences:
+      delayed. If the sites' data may differ, each site is tried as the attacker. The worst attacks are repeated with \
+      more seeds. You can also compare defences:
 
         \(executableName) attack topologies/mnist.yaml --quick --rules guarded-mda,median
 

@@ -35,6 +35,9 @@ package struct RunStatus: Encodable {
   /// What is wrong now, and what the records cannot tell, a sentence each.
   let problems: [String]
   let caveats: [String]
+  /// Those about the sites' data, and their warnings.
+  let findings: [Finding]
+  let warnings: [String]
   /// Nil unless the nodes are a site's, and run.
   let links: LinkTable?
 
@@ -58,6 +61,8 @@ package struct RunStatus: Encodable {
     }
     incidents = diagnosis.incidents
     caveats = diagnosis.caveats
+    findings = run.topology.dataFindings(in: run.directory.dataReports(in: run.topology))
+    warnings = findings.dataLines(in: run.topology, advising: Set(run.nodes.keys))
     let states = nodes.filter { !diagnosis.unrecorded.contains($0.id) }.map(\.state)
     state =
       if let outcome = run.summary?.outcome {
@@ -100,7 +105,8 @@ package struct RunStatus: Encodable {
     let earlier = incidents.filter { !$0.isOpen }.lines(under: "earlier incidents", atMost: Self.maxIncidentLines)
     let parts = [
       ["\(state): step \(step) of \(steps)"] + problems.map { RunSummary.fitted("  \($0)") }, table.lines,
-      links?.lines() ?? [], earlier.map(RunSummary.fitted), caveats.map(RunSummary.fitted),
+      links?.lines() ?? [], warnings.map(RunSummary.fitted), earlier.map(RunSummary.fitted),
+      caveats.map(RunSummary.fitted),
     ]
     return parts.filter { !$0.isEmpty }.map { $0.joined(separator: "\n") }.joined(separator: "\n\n")
   }

@@ -21,7 +21,7 @@ struct Figures {
     let ofTime = hasOneClock ? [accuracyByTime, speed] : []
     var details = ([noise, spread] + ofTime + [subject.flatMap(traffic)]).compactMap(\.self)
     for index in details.indices { details[index].isDetail = true }
-    return (ofModel + [subject.flatMap(workers)]).compactMap(\.self) + details
+    return (ofModel + [subject.flatMap(DataBars.figure), subject.flatMap(workers)]).compactMap(\.self) + details
   }
 
   private var isOne: Bool { runs.count == 1 }

@@ -32,16 +32,19 @@ struct RunOverview {
   }
 
   var warnings: [String] {
-    let ofModel = (run.summary?.findings ?? []).filter { $0.node == nil }.map(\.sentence)
+    let ofModel = (run.summary?.findings ?? []).filter { $0.node == nil }.map { $0.sentence(in: run.topology) }
     // The summary may be from a partner who has removed the warnings about the topology.
     let ofTopology = run.topology.warnings
     let others = (run.summary?.warnings ?? []).filter { !ofTopology.contains($0) }
-    return (ofModel.isEmpty ? [] : ofModel + [Finding.reference]) + ofTopology + others
+    let ofData = findings.filter(\.isAboutData).dataLines(in: run.topology, advising: Set(run.nodes.keys))
+      .flatMap { $0.trimmingPrefix("warning: ").split(separator: "\n") }.map { String($0.trimmingPrefix("  ")) }
+    return ofData + (ofModel.isEmpty ? [] : ofModel + [Finding.reference]) + ofTopology + others
   }
 
   var outliers: [String] {
+    let findings = findings.filter { !$0.isAboutData }
     if findings.isEmpty { return [] }
-    return findings.map(\.sentence).limited(to: 20, about: findings.compactMap(\.node))
+    return findings.map { $0.sentence(in: run.topology) }.limited(to: 20, about: findings.compactMap(\.node))
       + [Finding.reference, "attackers can make honest nodes stand out"]
   }
 

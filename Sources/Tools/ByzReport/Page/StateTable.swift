@@ -77,6 +77,8 @@ extension Finding {
     case .slowWorker: "slow"
     case .underusedWorker: "little influence"
     case .distantServer: "deviating models"
+    case .oversizedInputs: "large inputs"
+    case .misfitLabels: "labels do not fit"
     case .risenLoss, .noFiniteLoss, .suppressedTensor, .identicalUpdates, .differingEvaluations,
       .differingConfigurations:
       nil

@@ -25,8 +25,8 @@ package struct RunProgress {
   private var hasShownCaveat = false
   /// The step at which a site was told that it may have missed the end.
   private var advisedStep: Int?
-  /// The workers that have been named as late or slow.
-  private var namedWorkers: Set<NodeID> = []
+  /// The `Finding.subject` of each finding that has been shown.
+  private var shownFindings: Set<String> = []
   private var stepsWithFewInputs = 0
   /// What the launcher knows of its nodes; nil in a simulation, whose nodes record no events.
   package var sight: Sight?
@@ -90,13 +90,17 @@ package struct RunProgress {
     return messages
   }
 
-  /// Names each late or slow worker once, and the first steps with few inputs. The summary has the whole run's.
+  /// Names each worker that is late or slow, or whose data differ, once, and the first steps with few inputs.
   private mutating func workerNews() -> [String] {
     var messages: [String] = []
-    for finding in run.nodeFindings(workers: []) where finding.isAboutTime {
+    let findings = run.nodeFindings(workers: [])
+    for finding in findings where finding.isAboutTime {
       guard let worker = finding.node, run.topology.faults[worker] == nil else { continue }
-      if namedWorkers.insert(worker).inserted { messages.append("step \(step): \(finding.sentence)") }
+      guard shownFindings.insert(finding.subject).inserted else { continue }
+      messages.append("step \(step): \(finding.sentence(in: run.topology))")
     }
+    let ofData = findings.filter { $0.isAboutData && shownFindings.insert($0.subject).inserted }
+    messages += ofData.dataLines(in: run.topology, advising: Set(run.nodes.keys)).map(RunSummary.fitted)
     let isFirst = stepsWithFewInputs == 0
     stepsWithFewInputs = run.stepsWithFewInputs
     if isFirst, let sentence = run.topology.fewInputsSentence(in: stepsWithFewInputs, of: step) {

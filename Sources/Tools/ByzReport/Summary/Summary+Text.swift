@@ -41,7 +41,7 @@ extension RunSummary {
         "the best kept model is of step \(best.step), with \(best.valueText): \(executableName) export --best writes it"
       )
     }
-    lines += findingLines
+    lines += findingLines(in: topology)
     lines += warnings.limited(to: 2 * Self.maxEntries).map { "warning: \($0)" }
     if !lost.isEmpty { lines.append("lost: \(nodeRanges(lost.compactMap { NodeID($0) }))") }
     if let traceDigest { lines.append("trace digest: \(traceDigest)") }
@@ -51,12 +51,14 @@ extension RunSummary {
   }
 
   /// The warnings about the model and about nodes, and where to look them up.
-  package var findingLines: [String] {
+  package func findingLines(in topology: Topology?) -> [String] {
     let maxCount = 3
-    let sentences = unexpectedFindings.grouped { $0.node == nil }.flatMap { findings in
-      findings.map(\.sentence).limited(to: maxCount, about: findings.compactMap(\.node))
+    let sentences = unexpectedFindings.filter { !$0.isAboutData }.grouped { $0.node == nil }.flatMap { findings in
+      findings.map { $0.sentence(in: topology) }.limited(to: maxCount, about: findings.compactMap(\.node))
     }
-    return sentences.isEmpty ? [] : sentences.map { "warning: \($0)" } + ["  \(Finding.reference)"]
+    let own = Set(workers.compactMap { NodeID($0.id) })
+    return findings.filter(\.isAboutData).dataLines(in: topology, advising: own)
+      + (sentences.isEmpty ? [] : sentences.map { "warning: \($0)" } + ["  \(Finding.reference)"])
   }
 
   /// Sanitizes and wraps `text`, which may come from another organisation's run.
@@ -82,12 +84,10 @@ extension RunSummary {
     guard topology.tolerance(of: topology.attackers).mayLie else {
       return "the rule accepted \(names); in this run, nothing is proven to limit the harm"
     }
-    // A rule such as the median takes a part of every momentum.
-    if workers.allSatisfy({ $0.selected == $0.arrived }) {
-      return "the rule uses all workers, but limits the influence of \(names); some harm can remain"
-    }
-    let pronoun = attackers.count == 1 ? "its" : "their"
-    return "the rule accepted \(names), but limits \(pronoun) influence; some harm can remain"
+    // A bound on each step's error does not keep an attack from ruining a model.
+    let usesAll = workers.allSatisfy { $0.selected == $0.arrived }
+    return (usesAll ? "the rule uses a part of every update, also of \(names)" : "the rule accepted \(names)")
+      + "; a run without the attack shows what that has cost"
   }
 
   private var convictionLines: [String] {

@@ -38,7 +38,8 @@ package struct TopologyReport {
 
   /// How many faulty nodes and sites the run tolerates, and the settings that protect it.
   package var protection: String {
-    [tolerance, sites, briefTraining, topology.isDescribed ? costs : nil].compactMap(\.self).joined(separator: "\n\n")
+    [tolerance, sites, briefTraining, dataDisclosure, topology.isDescribed ? costs : nil].compactMap(\.self).joined(
+      separator: "\n\n")
   }
 
   /// What to do if the topology does not describe its program's model.
@@ -84,7 +85,7 @@ package struct TopologyReport {
         privacy: none
           In each step, every server gets each site's update, from which it can recover training examples.
           The model can reveal examples, too; training.privacy limits both.
-        """
+        """ + (dataDisclosure.map { "\n\($0)" } ?? "")
     }
     let bound = privacy.epsilon.map { String(format: "epsilon %g", $0) }
     let factor = privacy.epsilon.map { String(format: "%.4g", exp($0)) } ?? "e^epsilon"
@@ -98,6 +99,17 @@ package struct TopologyReport {
           The noise of any other site reveals a round number near its size, which one example can tip.
         This does not hide the time that a site takes, or what its program prints,
           and it protects a person with several examples less.
+      """
+  }
+
+  /// What all sites learn of each site's data; nil if they compare none.
+  private var dataDisclosure: String? {
+    guard topology.comparesData else { return nil }
+    return """
+      to find mistakes, all sites learn from each site, rounded to about 9 %:
+        the root mean square of each input column, if it is above 1
+        the model's loss on its two worst classes, unless it is well below that of guessing
+        those classes, if that loss is well above it
       """
   }
 

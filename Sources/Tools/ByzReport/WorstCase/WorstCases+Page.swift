@@ -30,7 +30,9 @@ extension WorstCases {
     let rows = attacks.filter { seen.insert($0).inserted }.map { attack -> Markup in
       let cells = rules.map { rule in
         let worst = delays ? rule.worstWithDelays : rule.worst
-        return cell(rule.attacks.first { $0.attack == attack && $0.delays == delays }, isWorst: worst?.attack == attack)
+        if worst?.attack == attack { return cell(worst, isWorst: true) }
+        let results = rule.attacks.filter { $0.attack == attack && $0.delays == delays }
+        return cell(results.max { metric.harm($0.firstValue) < metric.harm($1.firstValue) }, isWorst: false)
       }
       return "<tr><th scope=\"row\">\(attack)</th>\(cells)</tr>\n"
     }
@@ -47,7 +49,7 @@ extension WorstCases {
     let first = text(of: result.firstValue)
     let value: Markup = isWorst ? "<strong>\(first)</strong>" : "\(first)"
     let mean = result.runs.count > 1 ? "\(result.seedsText): \(text(of: result))" : nil
-    let lines = [mean].compactMap(\.self) + result.details(naming: classes)
+    let lines = [result.attackers.map { "by \($0)" }, mean].compactMap(\.self) + result.details(naming: classes)
     let small = lines.map { line -> Markup in "<br><small>\(line)</small>" }
     return heatScale.cell("\(value)\(small)", for: result.firstValue)
   }

@@ -48,7 +48,7 @@ extension WorstCases {
     ]
     let worst = cases.compactMap { label, result -> (String, String, String?)? in
       guard let result else { return nil }
-      let source = [result.attack, result.seedsText].compactMap(\.self).joined(separator: ", ")
+      let source = [result.attackText, result.seedsText].compactMap(\.self).joined(separator: ", ")
       return (label, text(of: result, from: source), result.attack == nil ? nil : result.runs.first?.command)
     }
     let targeted = rule.attacks.filter { $0.attackSuccess != nil || $0.attackedClass != nil }
@@ -82,7 +82,9 @@ extension WorstCases {
 }
 
 extension WorstCases.Result {
-  var title: String { (attack ?? "no attack") + (delays ? " with delays" : "") }
+  var attackText: String? { attack.map { $0 + (attackers.map { " by \($0)" } ?? "") } }
+
+  var title: String { (attackText ?? "no attack") + (delays ? " with delays" : "") }
 
   var seedsText: String { runs.count == 1 ? "1 seed" : "\(runs.count) seeds" }
 

@@ -41,6 +41,8 @@ package struct WorstCases: Encodable, Sendable {
   package struct Result: Encodable, Sendable {
     /// Nil for the runs without attack.
     package let attack: String?
+    /// The attacking workers, with their sites; nil if all workers have alike data.
+    package let attackers: String?
     /// Whether attackers also delay honest workers.
     package let delays: Bool
     /// The mean of the metric; nil if any run diverged.
@@ -57,9 +59,13 @@ package struct WorstCases: Encodable, Sendable {
     package let runs: [Run]
 
     /// Nil without `runs`.
-    package init?(of runs: [Run], attack: String?, on attackedClass: Int? = nil, isDelayed: Bool, by metric: Metric) {
+    package init?(
+      of runs: [Run], attack: String?, on attackedClass: Int? = nil, isDelayed: Bool, by metric: Metric,
+      attackers: String? = nil
+    ) {
       if runs.isEmpty { return nil }
       self.attack = attack
+      self.attackers = attackers
       self.attackedClass = attackedClass
       delays = isDelayed
       lowestRecall = finite(mean(of: runs.compactMap(\.lowestRecall)))

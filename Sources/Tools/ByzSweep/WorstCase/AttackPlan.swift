@@ -50,6 +50,8 @@ package struct AttackPlan {
     /// Nil for none.
     var attack: TriedAttack?
     var isDelayed = false
+    /// One of `placements`; nil for the last workers.
+    var attackers: [NodeID]?
   }
 
   private let source: Source
@@ -59,6 +61,8 @@ package struct AttackPlan {
   private let attacks: [TriedAttack]
   /// The first one is for screening.
   let seeds: [UInt64]
+  /// The groups of workers that attack in place of the last ones; none if all workers have alike data.
+  let placements: [[NodeID]]
   /// For the defences that have a case with delays.
   private(set) var delays: [Defence: WorkerDelay] = [:]
   /// The experiments that are possible, those of each defence in the order of the attacks.
@@ -86,6 +90,7 @@ package struct AttackPlan {
     self.defences = defences
     self.attacks = attacks
     self.seeds = (0..<seeds).map { topology.seed + UInt64($0) }
+    placements = Self.placements(in: topology)
     if !defences.contains(baseline) { try add(Experiment(defence: baseline)) }
     var obstacle: String?
     for defence in defences {
@@ -109,6 +114,27 @@ package struct AttackPlan {
       throw Failure(description: "\(source.path): none of the attacks is applicable:\(reasons.joined())")
     }
     if let obstacle { omit("delays", because: obstacle) }
+  }
+
+  /// Groups of f_w workers, so that each worker is in one, or among the last ones. A site's workers stay together.
+  private static func placements(in topology: Topology) -> [[NodeID]] {
+    let all = topology.quorums.workerIDs
+    let size = topology.quorums.workers.byzantine
+    // What a program loads for each worker is unknown.
+    let mayDiffer = topology.model.isUserDefined || topology.model.partition != .equal
+    guard size > 0, mayDiffer || all.contains(where: { topology.nodes[$0]?.dataPath != nil }) else { return [] }
+    let ordered = all.sorted {
+      (topology.nodes[$0]?.resolvedSite ?? "", $0) < (topology.nodes[$1]?.resolvedSite ?? "", $1)
+    }
+    return stride(from: 0, to: all.count, by: size).map { ordered[min($0, all.count - size)...].prefix(size).sorted() }
+      .filter { $0 != all.suffix(size) }
+  }
+
+  /// The workers that attack in `experiment`, by name; nil if that makes no difference.
+  func attackerNames(in experiment: Experiment) -> String? {
+    guard !placements.isEmpty, experiment.attack?.roles.contains(.worker) == true else { return nil }
+    let attackers = experiment.attackers ?? topology.quorums.workerIDs.suffix(topology.quorums.workers.byzantine)
+    return attackers.map(topology.label).joined(separator: ", ")
   }
 
   /// What sites would run if they trusted each other. Its runs without attack show what the defences cost.
@@ -147,8 +173,13 @@ package struct AttackPlan {
     do {
       let run = try add(Experiment(defence: defence, attack: attack))
       attackedClasses[attack] = run.faults.values.first?.poison?.attackedClass
-      if delays[defence] != nil, attack.worksWithDelays {
-        try add(Experiment(defence: defence, attack: attack, isDelayed: true))
+      let hasDelays = delays[defence] != nil && attack.worksWithDelays
+      if hasDelays { try add(Experiment(defence: defence, attack: attack, isDelayed: true)) }
+      // Another site may lack the attacked class.
+      for attackers in attack.worksAtAnySite && attackedClasses[attack] == nil ? placements : [] {
+        for isDelayed in hasDelays ? [false, true] : [false] {
+          try add(Experiment(defence: defence, attack: attack, isDelayed: isDelayed, attackers: attackers))
+        }
       }
     } catch {
       // Without the option and the field, which the user has not written.
@@ -180,8 +211,8 @@ package struct AttackPlan {
   private func options(of experiment: Experiment) -> (assignments: [String], faults: [String]) {
     let delay = experiment.isDelayed ? delays[experiment.defence] : nil
     let absent = delayedWorkers(in: experiment)
-    let faults = experiment.attack?.arguments(in: topology.quorums, absent: absent)
-    let delaying = absent > 0 ? delay?.assignments : delay?.linkAssignments
+    let faults = experiment.attack?.arguments(in: topology.quorums, absent: absent, by: experiment.attackers)
+    let delaying = absent > 0 ? delay?.assignments(sparing: experiment.attackers ?? []) : delay?.linkAssignments
     return (source.assignments(with: experiment.defence) + (delaying ?? []), faults ?? [])
   }
 
@@ -198,7 +229,11 @@ package struct AttackPlan {
 
   /// The run's value on each axis of `grid(showing:)`.
   func labels(of experiment: Experiment, seed: UInt64) -> [String] {
-    [name(of: experiment.defence), experiment.attack?.name ?? "none", experiment.isDelayed ? "yes" : "no", "\(seed)"]
+    [name(of: experiment.defence), attackLabel(of: experiment), experiment.isDelayed ? "yes" : "no", "\(seed)"]
+  }
+
+  private func attackLabel(of experiment: Experiment) -> String {
+    (experiment.attack?.name ?? "none") + (experiment.attackers.map { " by \(nodeRanges($0))" } ?? "")
   }
 
   /// The shell command that repeats a run.
@@ -216,8 +251,9 @@ package struct AttackPlan {
   }
 
   func grid(showing metric: Grid.Metric?) -> Grid {
+    let moved = Set(experiments.filter { $0.attackers != nil }.map(attackLabel)).sorted()
     let axes = [
-      ("rule", honestExperiments.map { name(of: $0.defence) }), ("attack", ["none"] + attacks.map(\.name)),
+      ("rule", honestExperiments.map { name(of: $0.defence) }), ("attack", ["none"] + attacks.map(\.name) + moved),
       ("delays", ["no", "yes"]),
       (Grid.seedName, seeds.map { "\($0)" }),
     ]

@@ -2,7 +2,7 @@ import ByzAdversary
 import ByzProtocol
 import ByzTopology
 
-/// An attack that the search for the worst case tries: the last f nodes of one or both roles have the same fault.
+/// An attack that the search for the worst case tries: f nodes of one or both roles have the same fault.
 package struct TriedAttack: Hashable, Sendable {
   /// The fault's name, for servers alone with the prefix `server-`. Parameters that tell two attacks apart follow it.
   package let name: String
@@ -54,6 +54,9 @@ package struct TriedAttack: Hashable, Sendable {
   /// Not `mimic`, which copies the first of the delayed workers.
   var worksWithDelays: Bool { roles.contains(.worker) && faultName != "mimic" }
 
+  /// Not `mimic`, which copies the first worker.
+  var worksAtAnySite: Bool { worksWithDelays }
+
   var usesSlowLinks: Bool { faultName == "wedge" }
 
   /// Whether the user has chosen its parameters, so that an error in them is wrong usage.
@@ -66,17 +69,20 @@ package struct TriedAttack: Hashable, Sendable {
 
   /// The arguments of `--fault`.
   ///
-  /// - Parameter absent: how many honest momentums do not arrive in time. Attacks that can use this are told.
+  /// - Parameters:
+  ///   - absent: how many honest momentums do not arrive in time. Attacks that can use this are told.
+  ///   - workers: the attacking workers; nil for the last ones. Attacking servers are always the last ones.
   /// - Precondition: there is no `missingRole(in:)`.
-  func arguments(in quorums: Quorums, absent: Int) -> [String] {
+  func arguments(in quorums: Quorums, absent: Int, by workers: [NodeID]? = nil) -> [String] {
     let canBeTold = FaultCatalogue.named(faultName)?.parameters.contains { $0.name == "absent" } == true
     let isTold = absent > 0 && canBeTold && !fault.contains("absent=")
     let told = fault + (isTold ? "\(fault == faultName ? ":" : ",")absent=\(absent)" : "")
-    return roles.map { role in
+    return roles.flatMap { role in
       let nodes = quorums.group(of: role)
       let first = NodeID(role, nodes.index(at: nodes.count - nodes.byzantine))
       let whole = [forgery(of: role, in: quorums, absent: absent), told].compactMap(\.self).joined(separator: " + ")
-      return nodes.byzantine > 1 ? "\(first)-\(nodes.indexLimit - 1)=\(whole)" : "\(first)=\(whole)"
+      if role == .worker, let workers { return workers.map { "\($0)=\(whole)" } }
+      return [nodes.byzantine > 1 ? "\(first)-\(nodes.indexLimit - 1)=\(whole)" : "\(first)=\(whole)"]
     }
   }
 

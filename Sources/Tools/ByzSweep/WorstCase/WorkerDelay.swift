@@ -6,9 +6,10 @@ import ByzTopology
 struct WorkerDelay {
   /// f_w, or fewer if a server's quorum could not do without so many.
   let workers: Int
-  /// Arguments of `--set`.
-  let assignments: [String]
-  /// The same for `wedge`, which delays single links instead where n_ps <= 4 f_ps; nil elsewhere.
+  private let candidates: [NodeID]
+  private let milliseconds: Int
+  private let lingerAssignments: [String]
+  /// Arguments of `--set` for `wedge`, which delays single links instead where n_ps <= 4 f_ps; nil elsewhere.
   let linkAssignments: [String]?
 
   /// The delay, as a multiple of the time for a gradient and a message. A step takes a few of these times, and its
@@ -42,12 +43,19 @@ struct WorkerDelay {
     func linger(for delay: Int) -> [String] {
       4 * delay > topology.settings.lingerMilliseconds ? ["quorum.linger_ms=\(4 * delay)"] : []
     }
-    assignments =
-      topology.quorums.workerIDs.prefix(workers).map { "simulation.slow_ms.\($0)=\(delay)" } + linger(for: delay)
+    candidates = topology.quorums.workerIDs
+    milliseconds = delay
+    lingerAssignments = linger(for: delay)
     let configuration = topology.protocolConfiguration
     let linkDelay = min(delay + Self.deltas * configuration.agreementDeltaMilliseconds, Self.maxLinkMilliseconds)
     let links = Schedule.SlowLinks.forWedge(in: topology.quorums, delay: Double(linkDelay))
     linkAssignments =
       configuration.hasFewServers ? ["simulation.slow_links=[\(links.yaml)]"] + linger(for: linkDelay) : nil
+  }
+
+  /// Arguments of `--set`.
+  func assignments(sparing attackers: [NodeID]) -> [String] {
+    candidates.filter { !attackers.contains($0) }.prefix(workers).map { "simulation.slow_ms.\($0)=\(milliseconds)" }
+      + lingerAssignments
   }
 }

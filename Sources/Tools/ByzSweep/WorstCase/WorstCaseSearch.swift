@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzProtocol
 import ByzReport
 import ByzRunStore
 import ByzSystem
@@ -9,9 +10,11 @@ import Foundation
 /// Searches for the worst attack on each defence, by a sweep that chooses its next runs from its results.
 ///
 /// 1. Runs without attack show how long a run takes.
-/// 2. Every attack is screened with one seed, both while all honest momentums arrive and while honest workers are
-///    delayed. An attack that is mild in the first case can be the worst in the second.
-/// 3. The worst two of each defence and case are repeated with the other seeds, and then any that is now the worst.
+/// 2. If the sites' data may differ, each site tries the two strongest attacks with one seed.
+/// 3. At the site that did most harm, every attack is screened with one seed, both while all honest momentums arrive
+///    and while honest workers are delayed. An attack that is mild in the first case can be the worst in the second.
+/// 4. The other sites try the worst two of each defence and case.
+/// 5. The worst two of each defence and case are repeated with the other seeds, and then any that is now the worst.
 ///
 /// Simulated runs are deterministic, so a search that is started again makes the same choices and reuses all results.
 package final class WorstCaseSearch {
@@ -64,9 +67,11 @@ package final class WorstCaseSearch {
   /// - Returns: false after an interrupt.
   private func runStages(until interruption: Interruption) throws -> Bool {
     func run(_ stage: String, _ labels: [[String]]) throws -> Bool {
-      if labels.isEmpty { return true }
+      var known = Set(sweep.rows.map(\.labels))
+      let new = labels.filter { known.insert($0).inserted }
+      if new.isEmpty { return true }
       if !display.isQuiet { display.show("\(stage):") }
-      try sweep.run(adding: labels, until: interruption)
+      try sweep.run(adding: new, until: interruption)
       return !interruption.isRaised
     }
     let first = plan.seeds.prefix(1)
@@ -76,11 +81,14 @@ package final class WorstCaseSearch {
     guard try run("without attack, to estimate the time", Array(honest.prefix(timed))) else { return false }
     try checkHonestRuns()
     showEstimate()
-    let attacks = plan.experiments.filter { $0.attack != nil }
-    guard try run("all attacks", labels(of: attacks, seeds: first) + honest.dropFirst(timed)) else { return false }
-    var worst = plan.defences.flatMap { defence in
-      [false, true].flatMap { screened(defence, isDelayed: $0).prefix(Self.repeatedCount) }
+    guard try run("each site as the attacker", labels(of: plan.defences.flatMap(siteProbes), seeds: first)) else {
+      return false
     }
+    let all = plan.defences.flatMap { attacks(on: $0, by: screened($0, isDelayed: false).first?.attackers) }
+    guard try run("all attacks", labels(of: all, seeds: first) + honest.dropFirst(timed)) else { return false }
+    let moved = leaders.flatMap(atEachSite)
+    guard try run("the worst attacks at the other sites", labels(of: moved, seeds: first)) else { return false }
+    var worst = leaders
     var repeated: Set<Experiment> = []
     while !worst.isEmpty {
       guard try run("the worst attacks with more seeds", labels(of: worst, seeds: others)) else { return false }
@@ -90,6 +98,33 @@ package final class WorstCaseSearch {
       }.filter { !repeated.contains($0) }
     }
     return true
+  }
+
+  /// The worst attacks of each defence and case so far.
+  private var leaders: [Experiment] {
+    plan.defences.flatMap { defence in
+      [false, true].flatMap { screened(defence, isDelayed: $0).prefix(Self.repeatedCount) }
+    }
+  }
+
+  /// `experiment` with each choice of attackers; none if there is no choice.
+  private func atEachSite(_ experiment: Experiment) -> [Experiment] {
+    let all = plan.experiments.filter {
+      ($0.defence, $0.attack, $0.isDelayed) == (experiment.defence, experiment.attack, experiment.isDelayed)
+    }
+    return all.count > 1 ? all : []
+  }
+
+  private func siteProbes(of defence: Defence) -> [Experiment] {
+    let groups = attacks(on: defence, by: nil).lazy.filter { !$0.isDelayed }.map(atEachSite).filter { !$0.isEmpty }
+    return Array(groups.prefix(Self.repeatedCount).joined())
+  }
+
+  /// Each attack once in each case: by `attackers` if it can be, and otherwise by the last nodes.
+  private func attacks(on defence: Defence, by attackers: [NodeID]?) -> [Experiment] {
+    plan.experiments.filter { $0.defence == defence && $0.attack != nil && $0.attackers == nil }.map { experiment in
+      atEachSite(experiment).first { $0.attackers == attackers } ?? experiment
+    }
   }
 
   private var reportPath: String { "\(directory.path)/report.html" }
@@ -107,10 +142,10 @@ package final class WorstCaseSearch {
 
   private func showEstimate() {
     let total = plan.honestExperiments.map(\.defence).reduce(0) { total, defence in
-      let attacks = plan.experiments.filter { $0.defence == defence && $0.attack != nil }
+      let attacks = attacks(on: defence, by: nil)
       let screened = [attacks.count { !$0.isDelayed }, attacks.count(where: \.isDelayed)]
       return screened.reduce(total + plan.seeds.count) {
-        $0 + $1 + min($1, Self.repeatedCount) * (plan.seeds.count - 1)
+        $0 + $1 + min($1, Self.repeatedCount) * (plan.seeds.count - 1 + plan.placements.count)
       }
     }
     let missing = total - sweep.rows.count - sweep.excluded.count
@@ -149,7 +184,8 @@ extension WorstCaseSearch {
         directory: RunDirectory.shown(directory.finished(run).path))
     }
     return WorstCases.Result(
-      of: runs, attack: experiment.attack?.name, on: attackedClass, isDelayed: experiment.isDelayed, by: metric)
+      of: runs, attack: experiment.attack?.name, on: attackedClass, isDelayed: experiment.isDelayed, by: metric,
+      attackers: plan.attackerNames(in: experiment))
   }
 
   /// The attacks that have a result with the first seed, the worst first.

@@ -9,8 +9,9 @@ struct NetworkGradientSource: GradientSource {
   /// Examples with the model's input width and classes.
   let dataset: Dataset
   let sampler: BatchSampler
-  /// The number of the worker's examples, without the public ones of others.
-  private let ownCount: Int
+  var check: DataCheck?
+  /// The indices of the worker's examples, without the public ones of others.
+  private let share: [Int]
   private let publicExamples: [Int]
   private let groups: ExampleGroups
   var labels: LabelAdjuster? { groups.labels }
@@ -29,7 +30,7 @@ struct NetworkGradientSource: GradientSource {
     self.sampler = sampler
     self.publicExamples = publicExamples
     let share = share ?? Array(0..<dataset.count)
-    ownCount = share.count
+    self.share = share
     groups = ExampleGroups(share, publicExamples: publicExamples, classes: model.classes, balance: balance) {
       Int(dataset.labels[$0])
     }
@@ -44,9 +45,30 @@ struct NetworkGradientSource: GradientSource {
     batch.scoreOffsets = labels?.adjustment?.offsets ?? []
     if let poison { batch.apply(poison, among: model.classes) }
     var sample = model.gradient(at: parameters, on: batch)
-    sample.trainingExamples = ownCount
+    sample.trainingExamples = share.count
     labels?.complete(&sample)
+    sample.dataReport = check?.report(at: step, draw: draw, among: share.count, labels) { positions, hasLosses in
+      measure(positions.map { share[$0] }, at: hasLosses ? parameters : nil)
+    }
     return sample
+  }
+
+  /// The images have one channel, and so one size.
+  private func measure(_ indices: [Int], at parameters: Vector?) -> DataCheck.Measurement {
+    var batch = ImageBatch()
+    var result = DataCheck.Measurement(squares: [0], losses: Array(repeating: [], count: model.classes))
+    for start in stride(from: 0, to: indices.count, by: 100) {
+      batch.fill(from: dataset, at: Array(indices[start...].prefix(100)))
+      guard let parameters else {
+        let sum = batch.inputs.prefix(batch.count * batch.width).reduce(0) { $0 + $1 * $1 }
+        result.squares[0] += Double(sum) / Double(indices.count * batch.width)
+        continue
+      }
+      for (label, loss) in zip(batch.labels, model.losses(at: parameters, on: batch)) where loss.isFinite {
+        result.losses[label].append(loss)
+      }
+    }
+    return result
   }
 
   private func indices(step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws -> [Int] {

@@ -45,7 +45,8 @@ extension NeuralNetwork: Workload {
   package func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
     if !run.staysAtSite { try Ledger.admit(nil) }
     let path = run.dataPath ?? dataPath
-    let source = try trainingSource(of: worker, in: run, path: path)
+    var source = try trainingSource(of: worker, in: run, path: path)
+    source.check = DataCheck(in: run)
     if validation == 0 { return source }
     let heldOut = try split(wholeShares(in: path, of: run)[worker], seed: run.seed).heldOut
     if heldOut.isEmpty { return source }

@@ -72,6 +72,16 @@ struct Perceptron: Sendable {
     }
   }
 
+  /// The loss of each example.
+  func losses(at parameters: Vector, on batch: ImageBatch) -> [Double] {
+    withValues(at: parameters, on: batch) { _, values, _ in
+      batch.labels.enumerated().map { row, label in
+        let outputs = values[layers.count].row(row)
+        return Softmax(outputs).loss(of: outputs[label])
+      }
+    }
+  }
+
   /// Calls `body` with the parameters, the inputs of each layer followed by the last outputs, and scratch memory for
   /// the widest layer.
   private func withValues<Result>(

@@ -55,6 +55,11 @@ package final class LabelAdjuster {
     update()
   }
 
+  /// The worker's classes that too few sites have, and of which there are no public examples.
+  var scarceClasses: [Int] {
+    zip(counts?.public ?? [], reference?.isScarce ?? []).enumerated().filter { $1.0 == 0 && $1.1 }.map(\.offset)
+  }
+
   private func update() {
     adjustment = nil
     guard let counts, let reference, reference.values.count == counts.own.count else { return }
@@ -73,8 +78,8 @@ package final class LabelAdjuster {
             + "answers from 2f + 1 servers; with label skew, attackers then do more harm")
       }
     }
-    guard !hasWarned, let counts, let reference else { return }
-    let scarce = zip(counts.public, reference.isScarce).enumerated().filter { $1.0 == 0 && $1.1 }.map { "\($0.offset)" }
+    guard !hasWarned else { return }
+    let scarce = scarceClasses.map(String.init)
     if scarce.isEmpty { return }
     hasWarned = true
     sample.warnings.append(

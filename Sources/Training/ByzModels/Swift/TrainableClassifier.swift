@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzSystem
 import ByzText
 import Foundation
@@ -29,9 +30,16 @@ public protocol TrainableClassifier: TrainableModel {
   ///   - gradient: The sum so far.
   /// - Throws: Any error. The worker then fails, and reports it.
   func addGradient(for example: Example, at parameters: [Float], slopes: [Float], to gradient: inout [Float]) throws
+
+  /// Returns the numbers that the model gets of `example`, equally many for all examples. A run names a site at which
+  /// one of them is far larger than elsewhere, as with a wrong unit. All sites learn their rounded sizes.
+  func inputs(of example: Example) -> [Float]
 }
 
 extension TrainableClassifier {
+  /// By default, there are none, and sites compare only how well the model fits their labels.
+  public func inputs(of example: Example) -> [Float] { [] }
+
   /// Returns the number of the class with the highest logit.
   ///
   /// - Throws: If a logit is infinite or NaN, and errors of ``logits(for:at:)``.
@@ -94,6 +102,23 @@ extension TrainableClassifier {
     if logits.count == classes.count { return logits }
     throw Failure(
       description: "logits(for:at:) returned \(logits.count) values, but there are \(classes.count) classes")
+  }
+
+  /// Measures `examples`, which are of the type `Example`. Without `parameters`, there are no losses.
+  func measure(_ examples: [some Any], at parameters: [Float]?) throws -> DataCheck.Measurement {
+    let examples = examples as? [Example] ?? []
+    let rows = examples.map(inputs)
+    let squares = (0..<(rows.map(\.count).min() ?? 0)).map { column in
+      mean(of: rows.map { Double($0[column]) }.filter(\.isFinite).map { $0 * $0 }) ?? 0
+    }
+    var result = DataCheck.Measurement(squares: squares, losses: classes.map { _ in [] })
+    guard let parameters else { return result }
+    for example in examples {
+      let label = try checkedLabel(of: example)
+      let loss = try -checkedLogits(for: example, at: parameters).logSoftmax[label]
+      if loss.isFinite { result.losses[label].append(loss) }
+    }
+    return result
   }
 
   /// The label of each of `examples`, which are of the type `Example`.

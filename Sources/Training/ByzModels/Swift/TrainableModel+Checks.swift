@@ -14,18 +14,20 @@ extension TrainableModel {
     }
   }
 
-  func makeSource(for worker: Worker, sampler: BatchSampler, balance: Balance) throws -> any GradientSource {
+  func makeSource(for worker: Worker, sampler: BatchSampler, balance: Balance, check: DataCheck?) throws
+    -> any GradientSource
+  {
     try calling("trainingExamples(for:) of worker-\(worker.index)") {
       let examples = try trainingExamples(for: worker)
       guard !examples.isEmpty else { throw Failure(description: "returned no examples; a worker needs at least one") }
       guard let classifier = self as? any TrainableClassifier else {
-        return SwiftGradients(model: self, examples: examples, sampler: sampler, groups: nil)
+        return SwiftGradients(model: self, examples: examples, sampler: sampler, groups: nil, check: nil)
       }
       let labels = try classifier.labels(of: examples)
       let groups = ExampleGroups(Array(examples.indices), classes: classifier.classes.count, balance: balance) {
         labels[$0]
       }
-      return SwiftGradients(model: self, examples: examples, sampler: sampler, groups: groups)
+      return SwiftGradients(model: self, examples: examples, sampler: sampler, groups: groups, check: check)
     }
   }
 
@@ -51,6 +53,7 @@ private struct SwiftGradients<Model: TrainableModel>: GradientSource {
   let sampler: BatchSampler
   /// Nil unless the model is a classifier.
   let groups: ExampleGroups?
+  let check: DataCheck?
 
   var labels: LabelAdjuster? { groups?.labels }
 
@@ -67,6 +70,11 @@ private struct SwiftGradients<Model: TrainableModel>: GradientSource {
       var sample = GradientSample(gradient: try model.vector(of: gradient.values), loss: gradient.loss)
       sample.trainingExamples = examples.count
       labels?.complete(&sample)
+      guard let check, let classifier = model as? any TrainableClassifier else { return sample }
+      sample.dataReport = try check.report(at: step, draw: draw, among: examples.count, labels) {
+        positions, hasLosses in
+        try classifier.measure(positions.map { examples[$0] }, at: hasLosses ? parameters.elements : nil)
+      }
       return sample
     }
   }

@@ -62,6 +62,8 @@ extension FuzzTarget {
       case .classShares(let shares):
         try demand(shares.bytes.elementsEqual(payload), "the payload is not \(shares)")
         try demand(shares.values.allSatisfy { 0...1.001 ~= $0 }, "\(shares) are not shares")
+      case .dataReports(let reports):
+        try demand(reports.bytes.elementsEqual(payload), "the payload is not \(reports)")
       case .request, .incrementRequest, .ping, .pong, .left:
         try demand(frames.count == 1, "\(message) has a payload")
       }
@@ -130,6 +132,7 @@ private enum Run {
       case .statements(_, let statements), .done(let statements): return [[8] + header + statements.flatMap(\.bytes)]
       case .counts(let counts): return [[8] + header + counts.bytes]
       case .classShares(let shares): return [[8] + header + shares.bytes]
+      case .dataReports(let reports): return [[8] + header + reports.bytes]
       case .request, .incrementRequest, .ping, .pong, .left: return [[0] + header]
       }
     }

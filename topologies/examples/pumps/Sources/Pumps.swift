@@ -19,6 +19,8 @@ struct Pumps: TrainableClassifier {
 
   func label(of reading: Reading) -> Int { reading.condition }
 
+  func inputs(of reading: Reading) -> [Float] { [reading.vibration, reading.heat] }
+
   func logits(for reading: Reading, at weights: [Float]) -> [Float] {
     classes.indices.map {
       weights[3 * $0] * reading.vibration + weights[3 * $0 + 1] * reading.heat + weights[3 * $0 + 2]
