@@ -5,7 +5,7 @@ from itertools import product
 from runs import data_directory, dirichlet, fields, in_parallel, own, simulate
 
 # The limits of the checks were chosen with other seeds.
-FIRST_SEED = 101
+FIRST_SEED = 201
 FASHION = "/usr/share/datasets/fashion-mnist"
 # Cleveland, the first hospital, has all values.
 WITH_GAPS = 1, 2, 3
@@ -47,7 +47,7 @@ def wrong_site():
         "pressure and pulse swapped": range(4),
     }.items():
         yield row("hospitals", mistake, [(hospitals(mistake, site), site) for site in sites], seeds=3)
-    yield row("hospitals", "none", [(hospitals(), None)], seeds=70)
+    yield row("hospitals", "none", [(hospitals(), None)], seeds=80)
     attacked = [
         ([*hospitals(), f"--fault=worker-{site}={attack}"], None) for site, attack in product(range(4), ATTACKS)
     ]
@@ -55,10 +55,10 @@ def wrong_site():
     mistakes = "two labels swapped", "labels shifted", "half of the labels random", "transposed", "pixels not scaled"
     for mistake in *mistakes, "inverted":
         yield row("images", mistake, [(images(mistake, site), site) for site in (0, 1)], seeds=2)
-    yield row("images", "none", [(images(), None)], seeds=20)
-    yield row("images", "none, but 3 % stray labels", [(images("3 % of the labels random"), None)], seeds=10)
+    yield row("images", "none", [(images(), None)], seeds=12)
+    yield row("images", "none, but 3 % stray labels", [(images("3 % of the labels random"), None)], seeds=8)
     attacked = [([*images(), f"--fault=worker-5-6={attack}"], None) for attack in ATTACKS]
-    yield row("images", "none, but two sites attack", attacked, seeds=2)
+    yield row("images", "none, but two sites attack", attacked, seeds=1)
 
 
 TABLES = [wrong_site]

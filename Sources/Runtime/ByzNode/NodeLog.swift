@@ -14,8 +14,8 @@ final class NodeLog {
   private var throttle = LogThrottle()
   private var influence: InfluenceWatch
   private let topology: Topology
-  /// The `Finding.subject` of each warning about a site's data.
-  private var namedData: Set<String> = []
+  /// The workers of whose inputs it has warned.
+  private var namedWorkers: Set<NodeID?> = []
   private var hasCompletedStep = false
   private var trimmedAt = MonotonicTime.now
 
@@ -79,7 +79,8 @@ final class NodeLog {
     case .counted(_, let counts):
       if let own = counts[id], let warning = influence.warning(after: own) { logger.warning("\(warning)") }
     case .compared(let reports):
-      for finding in topology.dataFindings(in: reports) where namedData.insert(finding.subject).inserted {
+      for finding in topology.dataFindings(in: reports)
+      where finding.isAboutInputs && namedWorkers.insert(finding.node).inserted {
         logger.warning("\(finding.sentence(in: topology)); \(Finding.dataReference)")
       }
     case .inputs(let step, .gaveUp):

@@ -69,6 +69,21 @@ import Testing
     #expect(believed([first, first, second, second]) == reports([0], [0], [0]))
   }
 
+  @Test func aServerWithAnOlderReportHidesNothing() {
+    let early = reports([0], [0], [0], [40])
+    let late = reports([0], [0], [0], [40], misfits: [0, 0, 9, 0])
+    #expect(believed([early, early, late, late]) == late)
+    #expect(believed([early, early, early, late]) == early)
+  }
+
+  @Test func changingAReportCausesNoRecords() {
+    var worker = machine(of: .worker(0))
+    let views = [reports([0], [0], [0], [40]), reports([0], [0], [0], [0])]
+    let senders = [(0, 0), (1, 1)] + (0..<20).map { (3, $0 % 2) }
+    let records = senders.flatMap { worker.handle(.received(.dataReports(views[$1]), from: .server($0)), at: .zero) }
+    #expect(records.count == 2)
+  }
+
   @Test(arguments: [[NodeID.worker(1)], [.worker(0), .worker(9)], [.server(1)]])
   func aWorkerReportsOnlyOfItself(authors: [NodeID]) {
     var server = machine(of: .server(0))
@@ -79,7 +94,7 @@ import Testing
   @Test func aWorkerRepeatsItsReportEverMoreRarely() {
     var worker = machine(of: .worker(0))
     let sent = (1...100).filter { !worker.handle(.measured(DataReport(sizes: [$0 < 90 ? 0 : 1])), at: .zero).isEmpty }
-    #expect(sent == [1, 4, 16, 64, 90, 93])
+    #expect(sent == [1, 2, 4, 8, 16, 32, 64, 90, 91, 93, 97])
   }
 
   @Test func aColumnIsNamedAboveTheUsualSize() {
@@ -101,7 +116,7 @@ import Testing
       DataComparison(reports([], [], [], [], misfits: misfits), tolerating: 1).rows.map(\.isMisfit)
     }
     #expect(named(0, 2, 7, 0) == [false, false, true, false])
-    #expect(named(0, 3, 7, 0) == [false, false, false, false])
+    #expect(named(0, 4, 7, 0) == [false, false, false, false])
     #expect(named(0, 2, 7, nil) == [false, false, true, false])
   }
 }

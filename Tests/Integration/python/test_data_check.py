@@ -20,10 +20,10 @@ CROSS_ENTROPY = nn.CrossEntropyLoss()
 GUESSING = [[np.log(2)], [np.log(2)] * 3]
 
 
-def measured(program, losses=True):
+def measured(program, losses=True, **facts):
     """At a model of zeros."""
     with Node(program, batch=2) as node:
-        node.gradient_facts["data_check"] = {"examples": 100, "losses": losses}
+        node.gradient_facts.update(facts, data_check={"examples": 100, "losses": losses})
         node.begin_gradient(np.zeros(node.length))
         return node.answer().get("measured")
 
@@ -68,6 +68,16 @@ def test_images_have_a_square_for_each_channel_and_tokens_have_none():
     assert found == {"squares": [1, 9], "losses": []}
     found = measured(training((INPUTS.long().abs(), LABELS), model=lambda: nn.EmbeddingBag(4, 2)))
     assert found["squares"] == []
+
+
+def test_an_infinite_input_does_not_count():
+    inputs = INPUTS.repeat(10, 1)
+    inputs[5, 0] = torch.inf
+    assert measured(training((inputs, LABELS.repeat(10))), losses=False)["squares"] == [1, 9]
+
+
+def test_the_sample_ends_before_the_time_limit():
+    assert sum(map(len, measured(training((INPUTS, LABELS)), limit_milliseconds=1e-9)["losses"])) == 2
 
 
 def test_measuring_changes_no_gradient():
@@ -131,8 +141,8 @@ def test_a_real_run_shows_its_finding_everywhere_but_in_archives(tmp_path):
     assert sentence in output("launch topology.yaml --no-sandbox --run-directory run")
     assert sentence in output("status run")
     assert [list(each) for each in json.loads(output("status run --json"))["findings"]] == [["oversized_inputs"]]
-    output("report run")
-    assert "largest input" in (tmp_path / "run/report.html").read_text()
+    output("report run --output report.html")
+    assert "largest input" in (tmp_path / "report.html").read_text()
     output("collect run --pack archive.tar")
     assert (tmp_path / "run/nodes/server-0/data-reports.json").exists()
     with tarfile.open(tmp_path / "archive.tar") as archive:

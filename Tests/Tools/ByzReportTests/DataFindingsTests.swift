@@ -47,7 +47,8 @@ import Testing
       try warnings(storedBy: [.worker(2)], at: "c") == [
         "warning: the data of b (worker-1) differ: the input column 1 is 8 times as large as usual",
         "warning: the labels of c (worker-2) do not fit the model: the loss on its classes 3 and 8 is 2 times "
-          + "as high as usual\n  at that site, check what the labels mean, their order, and how the inputs are prepared",
+          + "as high as usual\n  at that site, check what the labels mean, their order, "
+          + "and how the inputs are prepared",
         "  \(Finding.dataReference)",
       ])
   }

@@ -19,9 +19,9 @@ package struct DataComparison: Sendable {
     package var isMisfit: Bool { misfit ?? 0 >= DataComparison.misfitLimit }
   }
 
-  /// The first level above 2.5 times the usual size, and the first above 1.5 times the usual misfit.
+  /// The first level above 2.5 times the usual size, and the first above 1.4 times the usual misfit.
   package static let sizeLimit = 11
-  package static let misfitLimit = 5
+  package static let misfitLimit = 4
 
   /// In the order of the workers.
   package let rows: [Row]

@@ -77,13 +77,22 @@ extension DataReports {
     if isEmpty { return nil }
   }
 
-  /// The reports of which more than `liars` of the `witnesses` have the same copy. A worker is left out if that holds
-  /// for two different ones, since it has then sent both.
+  /// Adds the workers and the misfits that are missing. Nothing is replaced, so no peer can keep a node busy.
+  mutating func complete(with later: DataReports) {
+    merge(later) { $0.misfit == nil ? DataReport(sizes: $0.sizes, misfit: $1.misfit, classes: $1.classes) : $0 }
+  }
+
+  /// What more than `liars` of the `witnesses` have alike. Sizes and misfits count separately, since they arrive at
+  /// different times. If that holds for two different values, the worker has sent both, and neither counts.
   package init(confirmedBy witnesses: some Sequence<DataReports>, of liars: Int) {
-    let copies = Swift.Dictionary(grouping: witnesses.joined(), by: \.key)
-    self = copies.compactMapValues { copies in
-      let confirmed = Swift.Dictionary(grouping: copies, by: \.value).filter { $1.count > liars }
-      return confirmed.count == 1 ? confirmed.first?.key : nil
+    func confirmed<Value: Hashable>(among values: [Value]) -> Value? {
+      let frequent = Swift.Dictionary(grouping: values, by: \.self).filter { $1.count > liars }
+      return frequent.count == 1 ? frequent.first?.key : nil
+    }
+    self = Swift.Dictionary(grouping: witnesses.joined(), by: \.key).compactMapValues { copies in
+      guard let sizes = confirmed(among: copies.map(\.value.sizes)) else { return nil }
+      let complete = copies.map(\.value).filter { $0.misfit != nil && $0.sizes == sizes }
+      return confirmed(among: complete) ?? DataReport(sizes: sizes)
     }
   }
 }

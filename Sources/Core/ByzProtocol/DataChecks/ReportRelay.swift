@@ -1,9 +1,9 @@
 /// Wraps a node's machine, and gives each node the `DataReport`s of all workers. The wrapped machine waits for none.
 ///
-/// Workers send their reports to all servers, and each server sends all that it has to all nodes. A node believes a
-/// report of which f_ps + 1 servers have sent the same copy. So servers can neither forge nor withhold a report, and a
-/// worker that sends different ones gives all nodes the same result. Only together can a worker and a server give nodes
-/// different views, and only of that worker's report. Signatures would not prevent that, and not all runs have keys.
+/// Workers send their reports to all servers, and each server sends the first one of each worker to all nodes. A node
+/// believes what f_ps + 1 servers have sent alike. So servers can neither forge nor withhold a report, and a worker
+/// that sends different ones gives all nodes the same result. Together, a worker and a server can give nodes different
+/// views of that worker's report. Signatures would not prevent that, and not all runs have keys.
 struct ReportRelay: Machine {
   private var machine: any Machine
   private let configuration: ProtocolConfiguration
@@ -11,11 +11,17 @@ struct ReportRelay: Machine {
   private let misfitStep: Int
   /// A worker's own report, and the number of gradients that have come with it.
   private var own: (report: DataReport, count: Int)?
-  /// What each server has relayed, also this node. A restarted server lacks older reports, so these are merged.
+  /// What a server has got from the workers.
+  private var received = DataReports()
+  /// What each server has relayed, also this node.
   private var relayed: [NodeID: DataReports] = [:]
   /// Whether a worker has reported since this server last relayed.
   private var hasNews = false
   private var believed = DataReports()
+
+  /// The step until which a server waits for all reports. Without one, a site's data may look more unusual than they
+  /// are.
+  private static let patience = 50
 
   init(_ machine: any Machine, _ configuration: ProtocolConfiguration) {
     self.machine = machine
@@ -41,35 +47,42 @@ struct ReportRelay: Machine {
       if let rejection = configuration.rejection(of: .dataReports(reports), from: sender, to: id) {
         return [.reject(from: sender, rejection)]
       }
-      relayed[sender.role == .server ? sender : id, default: [:]].merge(reports) { $1 }
-      if sender.role == .worker { hasNews = true }
-      return sender.role == .server ? update() : []
+      guard sender.role == .worker else {
+        relayed[sender, default: [:]].complete(with: reports)
+        return update()
+      }
+      received.complete(with: reports)
+      hasNews = true
+      return []
     default:
       let actions = machine.handle(event, at: time)
       return hasNews && actions.contains(where: reachesRelayStep) ? relay() + actions : actions
     }
   }
 
-  /// Sends a report with its 1st, 4th, 16th... gradient, since messages to a server that is not connected are lost.
+  /// Sends a report with its 1st, 2nd, 4th, 8th... gradient, since messages to a server that is not connected are lost.
   private mutating func send(_ report: DataReport) -> [Action] {
     let count = own.flatMap { $0.report == report ? $0.count + 1 : nil } ?? 1
     own = (report, count)
-    guard count.nonzeroBitCount == 1, count.trailingZeroBitCount.isMultiple(of: 2) else { return [] }
+    guard count.nonzeroBitCount == 1 else { return [] }
     return [.send(.dataReports([id: report]), to: configuration.quorums.serverIDs)]
   }
 
-  /// In the middle of a run, servers relay only every few steps, however often a worker changes its report.
+  /// In the middle of a run, servers relay only every few steps, however often a worker repeats its report.
   private func reachesRelayStep(_ action: Action) -> Bool {
     switch action {
     case .report(.updated(let step, _, _, _, _)), .report(.adopted(let step, _, _)):
-      step <= 2 || step > misfitStep || step.isMultiple(of: configuration.sharesInterval)
-    default: false
+      let isComplete = received.count == configuration.quorums.workers.count
+      let isDue = relayed[id] == nil || step.isMultiple(of: configuration.sharesInterval)
+      return step > misfitStep || isDue && (isComplete || step >= Self.patience)
+    default: return false
     }
   }
 
   private mutating func relay() -> [Action] {
     hasNews = false
-    return [.send(.dataReports(relayed[id] ?? [:]), to: configuration.quorums.peers(of: id))] + update()
+    relayed[id] = received
+    return [.send(.dataReports(received), to: configuration.quorums.peers(of: id))] + update()
   }
 
   private mutating func update() -> [Action] {

@@ -81,7 +81,7 @@ package enum Message: Hashable, Sendable {
   indirect case counts(MomentumCounts)
   /// From a worker, the shares of its classes. From a server, the reference to which workers adjust their labels.
   indirect case classShares(ClassShares)
-  /// From a worker, the report on its own data. From a server, the last one that it has got from each worker.
+  /// From a worker, the report on its own data. From a server, the first one that it has got from each worker.
   case dataReports(DataReports)
   /// The sender takes no part in `step` and later ones (`Departures`).
   case left(step: Int)

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import math
+import time
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
 import torch
 from torch.utils.data import SubsetRandomSampler
 
-from .._errors import warn
+from .._errors import log
 from .._node.messages import GradientRequest
 from . import generators
 from .calls import Caller
@@ -35,6 +37,9 @@ def measure_data(network: Network, caller: Caller, examples: Examples, request: 
     device = next(iter(network.trained.values())).device
     squares: list[torch.Tensor] = []
     losses: list[list[float]] = []
+    wants_losses = task["losses"] and caller.has_loss
+    # The node ends a program that exceeds its limit, and the step's gradient needs time, too.
+    deadline = time.monotonic() + (request.limit_milliseconds or math.inf) / 4000
     try:
         with generators.preserved(), torch.no_grad(), network.evaluating():
             generators.seed_all(0)
@@ -42,11 +47,13 @@ def measure_data(network: Network, caller: Caller, examples: Examples, request: 
                 batch, used = examples.at(rows, replaces=True)
                 inputs, target = caller.split(batch, device)
                 squares.append(squares_of(inputs, len(used)))
-                if task["losses"] and caller.has_loss:
-                    add_losses(caller, inputs, target, len(used), losses)
+                wants_losses = wants_losses and add_losses(caller, inputs, target, len(used), losses)
+                if time.monotonic() > deadline:
+                    break
     except Exception as error:
-        warn(f"this site's data are not compared with those of the others: {type(error).__name__}: {error}")
-        return {"squares": [], "losses": []}
+        # For example, a loss may need what the model returns only while it trains.
+        log(f"this site's data are not fully compared with those of the others: {type(error).__name__}: {error}")
+        losses = []
     finally:
         network.load(request.parameters)
     # Sequences may have another length in each batch.
@@ -65,22 +72,24 @@ def sample_of(examples: Examples, count: int, batch: int) -> list[Any]:
 
 def squares_of(inputs: Any, count: int) -> torch.Tensor:
     """A row for each example, with the square of each column. Integers are codes without a size, except pixels."""
+    if isinstance(inputs, Mapping):
+        inputs = [value for key, value in inputs.items() if key not in ("labels", "label")]
     columns = [torch.zeros(count, 0, dtype=torch.float64)]
     for tensor in tensors_in(inputs):
         if tensor.dim() and len(tensor) == count and (tensor.is_floating_point() or tensor.dtype == torch.uint8):
             has_columns = tensor.dim() == 2 or tensor.dim() > 2 and tensor.shape[1] <= MAX_CHANNELS
-            squares = tensor.cpu().double().square()
+            squares = tensor.cpu().double().nan_to_num(math.nan, math.nan, math.nan).square()
             columns.append(squares.reshape(count, tensor.shape[1] if has_columns else 1, -1).nanmean(2))
     return torch.cat(columns, 1)
 
 
-def add_losses(caller: Caller, inputs: Any, target: Any, count: int, losses: list[list[float]]) -> None:
-    """Adds a batch to `losses`, if the program's loss computes a cross-entropy with one class for each example."""
+def add_losses(caller: Caller, inputs: Any, target: Any, count: int, losses: list[list[float]]) -> bool:
+    """Adds a batch to `losses`. Returns False unless the loss has a cross-entropy with a class for each example."""
     with Comparison() as comparison:
         caller.loss(caller.forward(inputs), target)
     found = [(call, classified) for call in comparison.calls if (classified := classified_by(call))]
     if len(found) != 1 or found[0][1].target.numel() != count or found[0][1].classes > MAX_CLASSES:
-        return
+        return False
     call, classified = found[0]
     # Without the program's weights and smoothing, which would change what guessing costs.
     ignored = {"ignore_index": call.options["ignore_index"]} if call.function in CLASSES else {}
@@ -91,3 +100,4 @@ def add_losses(caller: Caller, inputs: Any, target: Any, count: int, losses: lis
     ):
         if is_known and math.isfinite(loss):
             losses[label].append(loss)
+    return True

@@ -120,6 +120,8 @@ class GradientRequest:
     logit_offsets: list[float] | None = None
     # Asks for `measured` in the answer: on how many `examples` at most, and whether with their `losses`.
     data_check: dict[str, Any] | None = None
+    # The time after which the node ends a program that has not answered.
+    limit_milliseconds: int | None = None
     # The run's public examples, if it has any: how many to draw, or the absolute path of their file.
     public_count: int | None = None
     public_path: str | None = None

@@ -15,7 +15,9 @@ extension Finding {
   /// What the named site should look at; nil unless the finding `isAboutData`.
   package var advice: String? {
     switch self {
-    case .oversizedInputs: "check the unit, the scaling, the order of the columns, and the code for missing values"
+    case .oversizedInputs:
+      "check the unit, the order of the columns, and the code for missing values; once the program has subtracted a "
+        + "mean, values that are too small look large, too"
     case .misfitLabels: "check what the labels mean, their order, and how the inputs are prepared"
     default: nil
     }

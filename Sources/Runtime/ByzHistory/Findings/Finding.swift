@@ -87,11 +87,8 @@ package enum Finding: Codable, Equatable, Sendable {
     }
   }
 
-  /// The same for two findings that need only one warning while the run continues.
-  package var subject: String {
-    let kind = if case .misfitLabels = self { "labels" } else { isAboutData ? "inputs" : "time" }
-    return "\(kind) of \(node?.description ?? "the model")"
-  }
+  /// Whether it is known at the start of a run, when sites can still stop it at little cost.
+  package var isAboutInputs: Bool { if case .oversizedInputs = self { true } else { false } }
 
   /// Whether a loss has grown by many times its initial value. The minimum is for a loss that begins near 0, whose
   /// noise is many times that loss.

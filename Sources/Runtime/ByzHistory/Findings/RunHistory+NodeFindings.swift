@@ -1,6 +1,7 @@
 import ByzMetrics
 import ByzNumerics
 import ByzProtocol
+import ByzRunStore
 import ByzTopology
 
 extension RunHistory {
@@ -15,7 +16,10 @@ extension RunHistory {
     let reports = directory.dataReports(in: topology)
     let ofWorkers = seen.compactMap { lateAttack(in: $0) ?? $0.finding(in: topology) }.filter { finding in
       // The rule also leaves out honest sites with unusual data. The misfit tells whether the model suits them anyway.
-      guard case .underusedWorker(let worker, _, _) = finding, topology.isHonest(worker) else { return true }
+      // But it is only the worker's claim, so it does not excuse what servers see of a plain attack.
+      guard case .underusedWorker(let worker, let own, _) = finding, own.deviation?.isExtreme != true else {
+        return true
+      }
       return reports[worker].map { $0.misfit == nil && step > topology.training.misfitStep + 1 } ?? true
     }
     return topology.dataFindings(in: reports) + distantServers + ofWorkers
@@ -83,4 +87,9 @@ extension RunHistory {
     let maxDistance = max(10 * (median(of: servers.map { $0.distance }) ?? 0), 0.01)
     return servers.filter { $0.distance > maxDistance }.map { .distantServer(node: $0.id, distance: $0.distance) }
   }
+}
+
+extension Deviation {
+  /// Whether momentums are further from the median than those of unusual sites that we have seen, or point against it.
+  fileprivate var isExtreme: Bool { distance >= 12 || cosine < -0.1 }
 }

@@ -74,7 +74,7 @@ struct NodeCommand: Command {
   func perform() throws -> Int32 {
     launcher.endWithParent()
     try options.overrides.fields.checkForRealRun()
-    var start = NodeStart(id, in: options.topology, code: try code.choice())
+    var start = NodeStart(id, in: options.topology, code: code.choice)
     start.assignments = options.overrides.fields.assignments + arguments.assignments
     start.faults = options.overrides.faults
     start.runDirectory = runDirectory

@@ -19,7 +19,8 @@ import Logging
 package struct NodeStart {
   let id: String
   let topologyPath: String
-  let code: CodeChoice
+  /// It may fail, which the node must record like any other error.
+  let code: () throws -> CodeChoice
   package var assignments: [String] = []
   package var faults: [String] = []
   package var runDirectory: String?
@@ -34,7 +35,7 @@ package struct NodeStart {
   /// Whether a launcher has started this process, and has made its checks.
   package var hasLauncher = false
 
-  package init(_ id: String, in topologyPath: String, code: CodeChoice) {
+  package init(_ id: String, in topologyPath: String, code: @escaping () throws -> CodeChoice) {
     self.id = id
     self.topologyPath = topologyPath
     self.code = code
@@ -85,7 +86,7 @@ package struct NodeStart {
   /// Checks the key and the terms before any code of the topology runs, and then what the node has signed.
   private func makePlan() throws -> Plan {
     var admission = try Admission(
-      topologyPath, choice: code.sandbox, keys: keys,
+      topologyPath, choice: code().sandbox, keys: keys,
       run: runDirectory.map { RunDirectory(path: RunDirectory.absolute($0)) })
     admission.hasLauncher = hasLauncher
     let (read, consent) = try readTopology(with: admission.presumedKeys)
@@ -121,7 +122,7 @@ package struct NodeStart {
     func read(assuming defaults: [String], preferring isOfRun: ((Topology) -> Bool)? = nil) throws -> (
       Topology, CodeConsent
     ) {
-      try code.read(
+      try code().read(
         topologyPath, overriding: assignments, faults: faults, assuming: defaults, preferring: isOfRun)
     }
     guard resume, !hasLauncher, let node = NodeID(id),

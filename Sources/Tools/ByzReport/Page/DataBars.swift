@@ -18,8 +18,8 @@ enum DataBars {
     let others = all.filter { !$0.isMisfit && $0.oversized.isEmpty }
     let rows = (named + others).prefix(maxRows).sorted { $0.worker < $1.worker }
     let checks: [(title: String, limit: Int, levels: [Int?])] = [
-      ("largest input", DataComparison.sizeLimit, rows.map { $0.sizes.max() }),
-      ("loss on the worst classes", DataComparison.misfitLimit, rows.map(\.misfit)),
+      ("largest input / usual", DataComparison.sizeLimit, rows.map { $0.sizes.max() }),
+      ("worst classes' loss / usual", DataComparison.misfitLimit, rows.map(\.misfit)),
     ].filter { $0.levels.contains { $0 != nil } }
     if checks.isEmpty { return nil }
     let labels = NodeLabels(topology)
@@ -34,9 +34,9 @@ enum DataBars {
     return Figure(
       id: "site-data", title: "The sites' data, compared",
       caption: "What each site has measured on its own data, as a multiple of the usual value. A bar that passes the "
-        + "stroke is a finding."
+        + "limit is a finding."
         + (all.count > rows.count ? " Only \(rows.count) of \(all.count) workers are shown." : ""),
-      drawing: SVGDrawing(height: top(of: rows.count) + 4, content: "\(names)\(panels)"))
+      drawing: SVGDrawing(height: top(of: rows.count) + 20, content: "\(names)\(panels)"))
   }
 
   private static func top(of row: Int) -> Double { 24 + rowHeight * Double(row) }
@@ -55,7 +55,8 @@ enum DataBars {
     }
     let stroke = left + scale * DataComparison.factor(ofLevels: limit - 1)
     return """
-      <text x="\(left)" y="14">\(title)</text>\(bars)<path class="axis" d="M\(stroke) 20V\(top(of: levels.count))"/>
+      <text x="\(left)" y="14">\(title)</text>\(bars)<path class="axis" d="M\(stroke) 20V\(top(of: levels.count))"/>\
+      <text x="\(stroke)" y="\(top(of: levels.count) + 13)" text-anchor="middle">limit</text>
       """
   }
 }

@@ -25,8 +25,9 @@ package struct RunProgress {
   private var hasShownCaveat = false
   /// The step at which a site was told that it may have missed the end.
   private var advisedStep: Int?
-  /// The `Finding.subject` of each finding that has been shown.
-  private var shownFindings: Set<String> = []
+  /// The workers that have been named as late or slow, and those named for their inputs.
+  private var namedWorkers: Set<NodeID> = []
+  private var namedForInputs: Set<NodeID?> = []
   private var stepsWithFewInputs = 0
   /// What the launcher knows of its nodes; nil in a simulation, whose nodes record no events.
   package var sight: Sight?
@@ -90,16 +91,16 @@ package struct RunProgress {
     return messages
   }
 
-  /// Names each worker that is late or slow, or whose data differ, once, and the first steps with few inputs.
+  /// Names each worker that is late or slow, or whose inputs differ, once, and the first steps with few inputs.
   private mutating func workerNews() -> [String] {
     var messages: [String] = []
     let findings = run.nodeFindings(workers: [])
     for finding in findings where finding.isAboutTime {
       guard let worker = finding.node, run.topology.faults[worker] == nil else { continue }
-      guard shownFindings.insert(finding.subject).inserted else { continue }
+      guard namedWorkers.insert(worker).inserted else { continue }
       messages.append("step \(step): \(finding.sentence(in: run.topology))")
     }
-    let ofData = findings.filter { $0.isAboutData && shownFindings.insert($0.subject).inserted }
+    let ofData = findings.filter { $0.isAboutInputs && namedForInputs.insert($0.node).inserted }
     messages += ofData.dataLines(in: run.topology, advising: Set(run.nodes.keys)).map(RunSummary.fitted)
     let isFirst = stepsWithFewInputs == 0
     stepsWithFewInputs = run.stepsWithFewInputs

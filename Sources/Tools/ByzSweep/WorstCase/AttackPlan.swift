@@ -116,18 +116,18 @@ package struct AttackPlan {
     if let obstacle { omit("delays", because: obstacle) }
   }
 
-  /// Groups of f_w workers, so that each worker is in one, or among the last ones. A site's workers stay together.
+  /// Groups of f_w workers, of which one begins at each site. Each worker is in one, or among the last workers.
   private static func placements(in topology: Topology) -> [[NodeID]] {
     let all = topology.quorums.workerIDs
     let size = topology.quorums.workers.byzantine
     // What a program loads for each worker is unknown.
     let mayDiffer = topology.model.isUserDefined || topology.model.partition != .equal
     guard size > 0, mayDiffer || all.contains(where: { topology.nodes[$0]?.dataPath != nil }) else { return [] }
-    let ordered = all.sorted {
-      (topology.nodes[$0]?.resolvedSite ?? "", $0) < (topology.nodes[$1]?.resolvedSite ?? "", $1)
-    }
-    return stride(from: 0, to: all.count, by: size).map { ordered[min($0, all.count - size)...].prefix(size).sorted() }
-      .filter { $0 != all.suffix(size) }
+    let sites = Dictionary(grouping: all) { topology.nodes[$0]?.resolvedSite ?? "" }.sorted { $0.key < $1.key }
+    let ordered = sites.flatMap(\.value)
+    let leaders = sites.flatMap { _, workers in stride(from: 0, to: workers.count, by: size).map { workers[$0] } }
+    let starts = Set(leaders.compactMap(ordered.firstIndex).map { min($0, all.count - size) })
+    return starts.sorted().map { ordered[$0...].prefix(size).sorted() }.filter { $0 != all.suffix(size) }
   }
 
   /// The workers that attack in `experiment`, by name; nil if that makes no difference.
