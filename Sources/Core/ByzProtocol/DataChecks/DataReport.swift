@@ -85,7 +85,7 @@ extension DataReports {
   /// What more than `liars` of the `witnesses` have alike. Sizes and misfits count separately, since they arrive at
   /// different times. If that holds for two different values, the worker has sent both, and neither counts.
   package init(confirmedBy witnesses: some Sequence<DataReports>, of liars: Int) {
-    func confirmed<Value: Hashable>(among values: [Value]) -> Value? {
+    func confirmed<Part: Hashable>(among values: [Part]) -> Part? {
       let frequent = Swift.Dictionary(grouping: values, by: \.self).filter { $1.count > liars }
       return frequent.count == 1 ? frequent.first?.key : nil
     }
