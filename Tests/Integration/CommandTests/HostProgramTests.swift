@@ -120,7 +120,8 @@ import Testing
     try directory.write("", to: "plugin.py")
     let result = try launch("--set", "model={python: alone.py, tensors: {w: [3]}}")
     #expect(result.status == 64)
-    #expect(result.errors.contains("move plugin.py and the file that imports it into a directory"), "\(result.errors)")
+    #expect(
+      result.errors.contains("if plugin.py is yours, move it and the program into a directory"), "\(result.errors)")
   }
 
   @Test func nothingIsSentAfterWrongSettingsOrInADryRun() throws {

@@ -34,7 +34,7 @@ import Testing
       "data={dataset: mnist, path: \(Repository.root)/Datasets/mnist}", "--set", "workers.nodes.2.data=/absent"
     ).wait()
     #expect(result.status == 64, "\(result.errors)")
-    for row in ["alpha  ready\n", "beta   port \(port) is in use", "gamma  data.path: /absent/train-images"] {
+    for row in ["alpha  ready\n", "beta   port \(port) is in use", "gamma  data.path: there is no directory /absent"] {
       #expect(result.errors.contains("\n  \(row)"), "\(result.errors)")
     }
   }

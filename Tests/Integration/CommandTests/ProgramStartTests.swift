@@ -24,10 +24,13 @@ import Testing
       lines = os.fdopen(os.dup(0))
       lines.readline()
       answer(tensors=[["w", [1]]], statistics=[], loss="loss", moves=joins, joins=joins)
+      settings = {}
       for line in lines:
           task = json.loads(line)
+          if "settings" in task: settings[task.get("worker")] = task["settings"]
+          reproducible = task["task"] == "gradient" and settings[task["worker"]]["reproducible"] or None
           with open(program + ".log", "a") as log:
-              facts = [task["task"], task.get("worker"), os.environ.get("BYZSGD_PROCESSES"), task.get("reproducible")]
+              facts = [task["task"], task.get("worker"), os.environ.get("BYZSGD_PROCESSES"), reproducible]
               print(*facts, *arguments, file=log)
           step = task.get("step", 0)
           value = float(task["task"] == "gradient" and "--still" not in arguments)

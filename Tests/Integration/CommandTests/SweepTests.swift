@@ -403,7 +403,7 @@ import Testing
     ),
     (
       "{a: {b: {model: {architecture: mlp}, data: {dataset: mnist, path: /nowhere}}}}", "",
-      ["GRID: data.path: /nowhere/t10k-images-idx3-ubyte does not exist"]
+      ["GRID: data.path: there is no directory /nowhere"]
     ),
   ])
   func wrongUsageIsExplained(axes: String, options: String, messages: [String]) throws {

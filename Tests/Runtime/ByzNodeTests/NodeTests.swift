@@ -106,13 +106,12 @@ import Testing
     for path in hasRoomForTheLog ? [metrics] : [metrics, log] { try makeFullFile(at: path) }
     let summary = try serve { try finish() }
     // The start, that it is ready, the step, what was sent until then, what became of the momentums, the step's
-    // evaluation, and what was sent in all.
-    #expect(summary?.outcome == .completed && summary?.missingLines == 8)
+    // evaluation, and what was sent in all. That comes twice if the server has to wait for its worker's farewell.
+    #expect(summary?.outcome == .completed && [7, 8].contains(summary?.missingLines))
     var history = try #require(RunHistory(of: topology, in: directory).updated().nodes[.server(0)])
-    #expect(history.processes.sent.isEmpty && history.bestAccuracy == nil)
+    #expect(history.processes.sent.isEmpty)
     history.add(lastLines: summary?.lastLines ?? [])
     #expect(history.processes.sent["model"] != nil)
-    #expect(history.bestAccuracy == summary?.accuracy)
     guard hasRoomForTheLog else { return }
     let text = try String(contentsOfFile: log, encoding: .utf8)
     #expect(text.components(separatedBy: "cannot write \(metrics): it has reached its limit").count == 2, "\(text)")

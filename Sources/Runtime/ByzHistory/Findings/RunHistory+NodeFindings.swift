@@ -14,15 +14,16 @@ extension RunHistory {
   package func nodeFindings(workers: [RunSummary.Node]) -> [Finding] {
     let seen = isLedByWorkers ? countedObservations : observations(of: workers)
     let reports = directory.dataReports(in: topology)
+    let ofData = topology.dataFindings(in: reports)
     let ofWorkers = seen.compactMap { lateAttack(in: $0) ?? $0.finding(in: topology) }.filter { finding in
+      guard case .underusedWorker(let worker, let own, _) = finding, let report = reports[worker] else { return true }
+      if ofData.contains(where: { $0.node == worker }) { return false }
       // The rule also leaves out honest sites with unusual data. The misfit tells whether the model suits them anyway.
       // But it is only the worker's claim, so it does not excuse what servers see of a plain attack.
-      guard case .underusedWorker(let worker, let own, _) = finding, own.deviation?.isExtreme != true else {
-        return true
-      }
-      return reports[worker].map { $0.misfit == nil && step > topology.training.misfitStep + 1 } ?? true
+      let lacksMisfit = report.misfit == nil && step > topology.training.misfitStep + 1
+      return lacksMisfit || own.deviation?.isExtreme == true
     }
-    return topology.dataFindings(in: reports) + distantServers + ofWorkers
+    return ofData + distantServers + ofWorkers
   }
 
   /// What the servers have told the workers of a site that `isLedByWorkers`. Only that compares them with others.
