@@ -67,7 +67,7 @@ CHARTS = {
     "lesson-attack": [
         ("careful", "two workers attack", BLUE),
         ("attacked", "a server helps them", ORANGE),
-        ("split", "the same without agreed inputs", RED),
+        ("split", "no agreed inputs, rare gathers", RED),
     ],
 }
 
