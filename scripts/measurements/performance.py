@@ -43,16 +43,24 @@ def usage(*command, **variables):
     return sum(seconds.values()), peak
 
 
+def round_costs(run):
+    """The seconds, the CPU seconds and the busiest site's megabytes of a round, and the seconds of the whole run."""
+    samples = run["samples"]
+    seconds = [later["time"] - earlier["time"] for earlier, later in zip(samples, samples[1:])]
+    cpu = (samples[-1]["cpu"] - samples[0]["cpu"]) / len(seconds)
+    sent = max(last - first for first, last in zip(samples[0]["sent"], samples[-1]["sent"])) / len(seconds)
+    return median(seconds), cpu, sent / 1e6, run["seconds"]
+
+
 def round_time():
     """a round of a ResNet-18 on links of 100 Mbit/s, beside Flower; needs root"""
-    yield "system", "median time of a round, s", "range, s", "CPU time of all sites, s", "sent by the busiest site, MB"
-    for system in map(json.loads, output(HERE / "round-time").splitlines()):
-        samples = system["samples"]
-        seconds = [later["time"] - earlier["time"] for earlier, later in zip(samples, samples[1:])]
-        cpu = (samples[-1]["cpu"] - samples[0]["cpu"]) / len(seconds)
-        sent = max(last - first for first, last in zip(samples[0]["sent"], samples[-1]["sent"])) / len(seconds)
-        spread = f"{min(seconds):.1f} to {max(seconds):.1f}"
-        yield system["name"], f"{median(seconds):.1f}", spread, f"{cpu:.1f}", f"{sent / 1e6:.0f}"
+    labels = {"flower": "Flower", "default": "ByzSGD, by default", "int2": "ByzSGD, `int2`"}
+    runs = [json.loads(line) for line in output(HERE / "round-time", *list(labels) * 3).splitlines()]
+    costs = {name: [*map(median, zip(*(round_costs(run) for run in runs if run["name"] == name)))] for name in labels}
+    yield "system", "a round, s", "its CPU time at all sites, s", "sent by the busiest site, MB", "five rounds, s"
+    yield labels.pop("flower"), *(f"{cost:.3g}" for cost in costs["flower"])
+    for name, label in labels.items():
+        yield label, *(f"{cost:.3g} ({cost / theirs:.2f})" for cost, theirs in zip(costs[name], costs["flower"]))
 
 
 def flower_simulation():

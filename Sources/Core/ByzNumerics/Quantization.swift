@@ -1,16 +1,18 @@
 import CKernels
 
-/// The format of a vector whose large tensors have 8 or 4 bits for each element.
+/// The format of a vector whose large tensors have 8, 4 or 2 bits for each element.
 ///
 /// Such a tensor is stored as blocks of 128 integers with a common scale, whose bytes `byz_quantize` defines. Its last
 /// block is padded, so that no block spans two tensors, which may differ much in scale. All other elements stay floats,
 /// also any that follow the tensors.
 ///
-/// With 4 bits, one large element would round all others of its block to zero. So the block is rotated first, by random
-/// signs and a Hadamard transform (Suresh et al., "Distributed Mean Estimation with Limited Communication", ICML 2017).
+/// With evenly spaced levels, one large element would round the others of its block to zero, in every step. So 8 bits
+/// store the fourth root: an element a thousand times smaller than the largest is still right within a tenth, and none
+/// becomes zero. With fewer bits, the block is rotated first, by random signs and a Hadamard transform (Suresh et al.,
+/// "Distributed Mean Estimation with Limited Communication", ICML 2017).
 ///
-/// Rounding is to the nearest, and is stateless. Error feedback and stochastic rounding would send small coordinates
-/// in bursts, which robust rules remove as outliers.
+/// Rounding is stateless. Error feedback and stochastic rounding would send small coordinates in bursts, which robust
+/// rules remove as outliers, and which slow Adam down.
 package struct Quantization: Equatable, Sendable {
   /// Consecutive elements that are stored alike.
   fileprivate struct Segment: Equatable {
@@ -32,11 +34,11 @@ package struct Quantization: Equatable, Sendable {
   package static let blockLength = Int(byz_quantized_block)
 
   /// - Parameters:
-  ///   - bits: 8 or 4.
+  ///   - bits: 8, 4 or 2.
   ///   - step: the training step.
   ///   - tensors: the elements of each tensor to round, in ascending order.
   package init(bits: Int, step: Int, rounding tensors: [Range<Int>]) {
-    precondition(bits == 8 || bits == 4, "there is no format with \(bits) bits")
+    precondition([8, 4, 2].contains(bits), "there is no format with \(bits) bits")
     self.bits = Int32(bits)
     self.step = step
     var segments: [Segment] = []

@@ -1,6 +1,6 @@
 // ByzNumerics has the vectors that hold models and updates, and the seeded random numbers of a run.
 //
-// `Vector` is a flat array of 32-bit floats, or of 8-bit or 4-bit integers in the format `Quantization`.
+// `Vector` is a flat array of 32-bit floats, or of small integers in the format `Quantization`.
 // `ParameterShape` describes a tensor in it. Its memory is on the heap, from `MemoryPool`, unless the process has
 // a `VectorAllocator` that provides it. `SeededGenerator` makes random numbers.
 //
@@ -18,8 +18,8 @@ import Synchronization
 /// either owns its memory, aligned to 64 bytes, or borrows it from an object that it retains, such as a received
 /// message or a mapped file.
 ///
-/// In a run with 8-bit or 4-bit precision, a vector can be *quantized*. It then stores the compressed bytes that nodes
-/// send, hash and sign, and decodes them when you read its elements.
+/// In a run with 8, 4 or 2 bits of precision, a vector can be *quantized*. It then stores the compressed bytes that
+/// nodes send, hash and sign, and decodes them when you read its elements.
 public final class Vector: @unchecked Sendable {  // Safe: the memory never changes once it is shared.
   /// The number of elements, d.
   public let count: Int

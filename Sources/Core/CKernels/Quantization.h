@@ -49,37 +49,92 @@ INLINE void NAME(draw_signs)(uint64_t step, NAME(part) *signs) {
   }
 }
 
-// The upper 16 bits of the scale with which no element exceeds `limit`; 0 if there is no valid one.
-INLINE uint16_t NAME(choose_scale)(const NAME(part) *parts, float limit) {
+// The upper 16 bits of `scale`, rounded up; 0 if it is too large or not a number.
+INLINE uint16_t NAME(scale_code)(float scale) {
+  if (!(scale <= 0x1p100f)) return 0;
+  union { float value; int bits; } number = {.value = scale};
+  return scale < 0x1p-100f ? byz_min_scale : (uint16_t)((number.bits + 0xFFFF) >> 16);
+}
+
+INLINE float NAME(largest_magnitude)(const NAME(part) *parts) {
   // Without the sign bit, floats compare like their bit patterns as integers, and NaNs are the largest.
   NAME(part_ints) largest = 0;
   UNROLL for (int part = 0; part < PARTS; part++) {
     largest = __builtin_elementwise_max(largest, (NAME(part_ints))parts[part] & INT_MAX);
   }
-  union { int bits; float value; } scale = {.bits = __builtin_reduce_max(largest)};
-  scale.value /= limit;
-  if (!(scale.value <= 0x1p100f)) return 0;
-  return scale.value < 0x1p-100f ? byz_min_scale : (uint16_t)((scale.bits + 0xFFFF) >> 16);
+  union { int bits; float value; } number = {.bits = __builtin_reduce_max(largest)};
+  return number.value;
+}
+
+// Adds the upper half of a block to its lower half, until one number is left. That order does not depend on LANES.
+INLINE float NAME(block_sum)(NAME(part) *parts) {
+  UNROLL for (int half = PARTS / 2; half > 0; half /= 2) {
+    UNROLL for (int part = 0; part < half; part++) parts[part] += parts[part + half];
+  }
+  BUTTERFLY(parts[0], 8)
+  BUTTERFLY(parts[0], 4)
+  BUTTERFLY(parts[0], 2)
+  BUTTERFLY(parts[0], 1)
+  return parts[0][0];
+}
+
+// Adding 1.5 * 2^23 rounds to an integer, since floats of that size have no fraction. The lowest bits of the sum then
+// hold that integer in two's complement.
+INLINE NAME(part_ints) NAME(nearest)(NAME(part) numbers) { return (NAME(part_ints))(numbers + 0x1.8p23f); }
+
+// The 8-bit integers of `elements`.
+INLINE NAME(part_ints) NAME(fourth_roots)(NAME(part) elements, float scale) {
+  // The floor rounds to 1, and keeps subnormal numbers, with which processors are slow, out of the roots.
+  NAME(part) floor = scale * 0x1p-21f;
+  NAME(part) powers = __builtin_elementwise_max(__builtin_elementwise_abs(elements), floor) * (0x1p21f / scale);
+  NAME(part) roots = __builtin_elementwise_sqrt(__builtin_elementwise_sqrt(powers));
+  return NAME(nearest)(elements > 0 ? roots : elements < 0 ? -roots : 0);
+}
+
+// Writes the 2-bit integers of a rotated block whose magnitudes are at most `largest`, and returns its scale.
+INLINE float NAME(choose_levels)(const NAME(part) *parts, float largest, NAME(part_ints) *integers) {
+  NAME(part) magnitudes[PARTS], terms[PARTS];
+  // Squares of the elements themselves could overflow.
+  float factor = 1 / fmaxf(largest, 0x1p-100f);
+  UNROLL for (int part = 0; part < PARTS; part++) {
+    magnitudes[part] = __builtin_elementwise_abs(parts[part]) * factor;
+    terms[part] = magnitudes[part] * magnitudes[part];
+  }
+  float squares = NAME(block_sum)(terms);
+  float threshold = 0.982f * sqrtf(squares / (float)byz_quantized_block);
+  UNROLL for (int part = 0; part < PARTS; part++) {
+    NAME(part_ints) isOuter = magnitudes[part] > threshold;
+    integers[part] = (isOuter & 1) | ((parts[part] < 0) & 2);
+    terms[part] = magnitudes[part] * (isOuter ? (NAME(part))byz_outer_level : (NAME(part))byz_inner_level);
+  }
+  return largest < 0x1p-100f ? 0 : largest * (squares / NAME(block_sum)(terms));
 }
 
 INLINE void NAME(quantize_block)(int bits, const NAME(part) *signs, const float *elements, char *block) {
   NAME(part) parts[PARTS];
   UNROLL for (int part = 0; part < PARTS; part++) {
     parts[part] = ((const NAME(part) *)elements)[part];
-    if (bits == 4) parts[part] *= signs[part] / (float)byz_quantized_block;
+    if (bits < 8) parts[part] *= signs[part] / (float)byz_quantized_block;
   }
-  if (bits == 4) NAME(hadamard)(parts);
-  uint16_t code = NAME(choose_scale)(parts, bits == 4 ? 7 : 127);
+  if (bits < 8) NAME(hadamard)(parts);
+  NAME(part_ints) integers[PARTS];
+  float largest = NAME(largest_magnitude)(parts);
+  uint16_t code = NAME(scale_code)(
+    bits == 2 ? NAME(choose_levels)(parts, largest, integers) : largest / (bits == 4 ? 7 : byz_max_power)
+  );
   if (code == 0) return (void)memset(block, 0, byz_block_bytes(bits));
   memcpy(block, &code, sizeof code);
   float scale = byz_block_scale(block);
-  // Adding 1.5 * 2^23 rounds to an integer, since floats of that size have no fraction. The lowest bits of the sum then
-  // hold that integer in two's complement.
-  NAME(part_ints) integers[PARTS];
-  UNROLL for (int part = 0; part < PARTS; part++) integers[part] = (NAME(part_ints))(parts[part] / scale + 0x1.8p23f);
+  UNROLL for (int part = 0; part < PARTS; part++) {
+    if (bits == 8) integers[part] = NAME(fourth_roots)(parts[part], scale);
+    if (bits == 4) integers[part] = NAME(nearest)(parts[part] / scale);
+  }
   UNROLL for (int part = 0; part < PARTS * bits / 8; part++) {
-    if (bits == 4) integers[part] = (integers[part] & 15) | (integers[part + PARTS / 2] & 15) << 4;
-    ((NAME(part_bytes) *)(block + sizeof code))[part] = __builtin_convertvector(integers[part], NAME(part_bytes));
+    NAME(part_ints) bytes = 0;
+    UNROLL for (int shift = 0; shift < 8; shift += bits) {
+      bytes |= (integers[part + PARTS * shift / 8] & ((1 << bits) - 1)) << shift;
+    }
+    ((NAME(part_bytes) *)(block + sizeof code))[part] = __builtin_convertvector(bytes, NAME(part_bytes));
   }
 }
 
@@ -89,14 +144,26 @@ INLINE void NAME(dequantize_block)(int bits, const NAME(part) *signs, const char
     NAME(part_ints) bytes = __builtin_convertvector(((const NAME(part_bytes) *)(block + 2))[part], NAME(part_ints));
     parts[part] = __builtin_convertvector(bits == 4 ? ((bytes & 15) ^ 8) - 8 : bytes, NAME(part));
     if (bits == 4) parts[part + PARTS / 2] = __builtin_convertvector(bytes >> 4, NAME(part));
+    UNROLL for (int shift = 0; bits == 2 && shift < 8; shift += 2) {
+      NAME(part) level = (bytes & 1 << shift) != 0 ? (NAME(part))byz_outer_level : (NAME(part))byz_inner_level;
+      parts[part + PARTS * shift / 8] = (bytes & 2 << shift) != 0 ? -level : level;
+    }
   }
-  if (bits == 4) NAME(hadamard)(parts);
+  if (bits < 8) NAME(hadamard)(parts);
   float scale = byz_block_scale(block);
+  if (bits == 8) scale *= 0x1p-21f;
+  if (bits == 2 && scale == 0x1p-100f) return (void)memset(result, 0, byz_quantized_block * sizeof(float));
   UNROLL for (int part = 0; part < PARTS; part++) {
+    NAME(part) x = parts[part];
     // Adding 0 turns -0 into 0.
-    ((NAME(part) *)result)[part] = (bits == 4 ? parts[part] * signs[part] + 0 : parts[part]) * scale;
+    x = bits == 8 ? x * x * (x * __builtin_elementwise_abs(x)) : x * signs[part] + 0;
+    ((NAME(part) *)result)[part] = x * scale;
   }
 }
+
+// Calls `function` with `bits` as a constant, for which it is then compiled.
+#define WITH_BITS(function, ...) \
+  (bits == 8 ? function(8, __VA_ARGS__) : bits == 4 ? function(4, __VA_ARGS__) : function(2, __VA_ARGS__))
 
 static void NAME(quantize)(int bits, uint64_t step, const float *elements, size_t length, char *blocks) {
   NAME(part) signs[PARTS];
@@ -105,7 +172,7 @@ static void NAME(quantize)(int bits, uint64_t step, const float *elements, size_
   for (size_t start = 0; start < length; start += byz_quantized_block, blocks += byz_block_bytes(bits)) {
     const float *source = elements + start;
     if (length - start < byz_quantized_block) source = memcpy(padded, source, (length - start) * sizeof(float));
-    bits == 4 ? NAME(quantize_block)(4, signs, source, blocks) : NAME(quantize_block)(8, signs, source, blocks);
+    WITH_BITS(NAME(quantize_block), signs, source, blocks);
   }
 }
 
@@ -117,7 +184,7 @@ static void NAME(dequantize)(int bits, uint64_t step, const char *blocks, size_t
     size_t count = length < byz_quantized_block - skipped ? length : byz_quantized_block - skipped;
     float whole[byz_quantized_block];
     float *target = count == byz_quantized_block ? result : whole;
-    bits == 4 ? NAME(dequantize_block)(4, signs, blocks, target) : NAME(dequantize_block)(8, signs, blocks, target);
+    WITH_BITS(NAME(dequantize_block), signs, blocks, target);
     if (target == whole) memcpy(result, whole + skipped, count * sizeof(float));
     result += count;
     length -= count;

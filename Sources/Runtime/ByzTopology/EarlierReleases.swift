@@ -61,6 +61,9 @@ package enum EarlierReleases {
     return training.publicExamples == nil ? Balance.none : .classes
   }
 
+  /// The defaults that did not depend on the program in `format`. An omitted precision was `float32`.
+  static func fixedDefaults(in format: Int) -> Set<ProgramDefault> { format <= unmarkedFormat ? [.precision] : [] }
+
   /// The assumption for a topology that is known to be a stored one.
   package static let unmarked = ["format=\(unmarkedFormat)"]
 

@@ -190,7 +190,7 @@ extension Topology {
     let steps = retained + extra + 2 * (2 + extra) * quorums.servers.byzantine
     let inputs = agreeing ? quorums.nodeIDs.count * steps : 0
     // Increments wait in a queue and in a chain, which has a base.
-    let increments = rounded > 0 ? 1 + 2 * rounded * Double(retained + Precision.int4.vectorsPerModel) : 0
+    let increments = rounded > 0 ? 1 + 2 * rounded * Double(retained + Precision.int2.vectorsPerModel) : 0
     return Double(4 * protocolConfiguration.length(of: role == .server ? .gatherModel : .model))
       * (Double(peers * (2 + queued + 2 * (2 * retained + 1)) + inputs) + Double(peers) * increments)
   }

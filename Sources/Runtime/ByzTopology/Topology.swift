@@ -169,7 +169,7 @@ package enum ProgramDefault: String, CaseIterable, Sendable {
   case learningRate = "training.learning_rate", evaluateEvery = "training.evaluate_every"
   case gatherEvery = "training.gather_every", checkpointEvery = "checkpoint.every"
   case memoryCheckEvery = "quorum.memory_check_every", graceShare = "quorum.grace_share"
-  case momentumCoefficient = "training.momentum.coefficient"
+  case momentumCoefficient = "training.momentum.coefficient", precision = "training.precision"
 
   var path: [String] { rawValue.split(separator: ".").map(String.init) }
 
@@ -234,9 +234,17 @@ extension Topology {
       if leftToProgram.contains(.cooldown), !model.hasOwnOptimizer {
         $0.training.cooldownSteps = training.defaultCooldownSteps
       }
+      if leftToProgram.contains(.precision) { $0.training.precision = $0.defaultPrecision }
       // The length of a program's own loop is known only after a dry run.
       $0.leftToProgram.formIntersection(model.loop.mayEndEarly ? ProgramDefault.ofLength + [.steps] : [])
     }
+  }
+
+  /// The other protocols and `fedavg` promise the numbers of their papers and of Flower, and a model of small tensors
+  /// has nothing to round.
+  private var defaultPrecision: Precision {
+    let hasLargeTensor = model.trainedTensors.contains { $0.count >= Precision.minRoundedElements }
+    return protocolKind == .agreed && !rule.isWeighted && hasLargeTensor ? .int8 : .float32
   }
 
   /// The same run with these addresses.

@@ -378,6 +378,7 @@ extension Transcript {
     case .inputs(let instance, let wait): "\(wait) of \(instance.kind) \(instance.step)"
     case .resume: "resume"
     case .generation: "generation"
+    case .home(let step): "home \(step)"
     case .ending: "ending"
     case .fault(let number): "fault \(number)"
     }

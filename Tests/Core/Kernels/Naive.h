@@ -83,14 +83,39 @@ static int naive_sign(uint64_t step, int index) {
   return (number ^ (number >> 31)) >> index % 64 & 1 ? -1 : 1;
 }
 
+// Adds the upper half of 128 `terms` to the lower half, until one is left.
+static float naive_block_sum(float *terms) {
+  for (int half = 64; half > 0; half /= 2) {
+    for (int index = 0; index < half; index++) terms[index] += terms[index + half];
+  }
+  return terms[0];
+}
+
+// Writes the 2-bit integers of the rotated `values`, and returns their scale.
+static float naive_levels(const float *values, float largest, int *integers) {
+  float magnitudes[128], terms[128];
+  for (int index = 0; index < 128; index++) {
+    magnitudes[index] = fabsf(values[index]) * (1 / fmaxf(largest, 0x1p-100f));
+    terms[index] = magnitudes[index] * magnitudes[index];
+  }
+  float squares = naive_block_sum(terms);
+  for (int index = 0; index < 128; index++) {
+    bool is_outer = magnitudes[index] > 0.982f * sqrtf(squares / 128);
+    integers[index] = is_outer + 2 * (values[index] < 0);
+    terms[index] = magnitudes[index] * (is_outer ? 10 : 3);
+  }
+  return largest < 0x1p-100f ? 0 : largest * (squares / naive_block_sum(terms));
+}
+
 // Writes the block of the first 128 of `length` elements into zeros.
 static void naive_quantize(int bits, uint64_t step, const float *elements, size_t length, unsigned char *block) {
   float values[128], largest = 0;
+  int integers[128];
   for (int index = 0; index < 128; index++) {
     values[index] = (size_t)index < length ? elements[index] : 0;
-    if (bits == 4) values[index] /= (float)(128 * naive_sign(step, index));
+    if (bits < 8) values[index] /= (float)(128 * naive_sign(step, index));
   }
-  for (int distance = 1; bits == 4 && distance < 128; distance *= 2) {
+  for (int distance = 1; bits < 8 && distance < 128; distance *= 2) {
     for (int index = 0; index < 128; index++) {
       if (index & distance) continue;
       float low = values[index], high = values[index + distance];
@@ -99,24 +124,39 @@ static void naive_quantize(int bits, uint64_t step, const float *elements, size_
     }
   }
   for (int index = 0; index < 128; index++) largest = fmaxf(largest, fabsf(values[index]));
+  float wanted = bits == 2 ? naive_levels(values, largest, integers) : largest / (bits == 4 ? 7 : 124);
   uint16_t code = byz_min_scale;
-  while (byz_block_scale(&code) < largest / (bits == 4 ? 7 : 127)) code++;
+  while (byz_block_scale(&code) < wanted) code++;
   if (code > byz_max_scale) return;
   memcpy(block, &code, sizeof code);
+  float scale = byz_block_scale(&code);
   for (int index = 0; index < 128; index++) {
-    int integer = (int)rintf(values[index] / byz_block_scale(&code));
-    block[2 + index % (16 * bits)] |= (unsigned char)(bits == 4 ? (integer & 15) << index / 64 * 4 : integer);
+    float value = values[index];
+    if (bits == 4) integers[index] = (int)rintf(value / scale);
+    if (bits == 8) {
+      float root = fmaxf(1, rintf(sqrtf(sqrtf(fabsf(value) * (0x1p21f / scale)))));
+      integers[index] = value == 0 ? 0 : (int)copysignf(root, value);
+    }
+    int shift = index / (16 * bits) * bits;
+    block[2 + index % (16 * bits)] |= (unsigned char)((integers[index] & ((1 << bits) - 1)) << shift);
   }
 }
 
 static float naive_dequantize(int bits, uint64_t step, const unsigned char *block, int index) {
-  if (bits == 8) return (float)(signed char)block[2 + index] * byz_block_scale(block);
+  float scale = byz_block_scale(block);
+  if (bits == 8) {
+    int integer = (signed char)block[2 + index];
+    return (float)(integer * integer * integer * abs(integer)) * (scale / 0x1p21f);
+  }
+  if (bits == 2 && scale == 0x1p-100f) return 0;
+  const int levels[] = {3, 10, -3, -10};
   int sum = 0;
   for (int other = 0; other < 128; other++) {
-    int nibble = block[2 + other % 64] >> other / 64 * 4 & 15;
-    sum += (nibble < 8 ? nibble : nibble - 16) * (__builtin_parity((unsigned)(index & other)) ? -1 : 1);
+    int integer = block[2 + other % (16 * bits)] >> other / (16 * bits) * bits & ((1 << bits) - 1);
+    int level = bits == 2 ? levels[integer] : integer < 8 ? integer : integer - 16;
+    sum += level * (__builtin_parity((unsigned)(index & other)) ? -1 : 1);
   }
-  return (float)(sum * naive_sign(step, index)) * byz_block_scale(block);
+  return (float)(sum * naive_sign(step, index)) * scale;
 }
 
 // Sorts one coordinate of all rows, -0 before +0.

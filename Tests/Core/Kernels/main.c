@@ -227,7 +227,7 @@ static void check_finite(float *elements) {
   for (size_t index = 0; index < length; index++) {
     memcpy(elements + index, &bad[index % 5], sizeof(float));
     CHECK("is_finite", sizeof expected, &expected, *(bool *)result = byz_is_finite(set, elements, length));
-    for (int bits = 4; bits <= 8; bits += 4) {
+    for (int bits = 2; bits <= 8; bits *= 2) {
       CHECK("is_finite after quantize", sizeof expected, &expected, {
         char *blocks = malloc((length + 127) / 128 * byz_block_bytes(bits));
         byz_quantize(set, bits, 0, elements, length, blocks);
@@ -255,6 +255,7 @@ static void check_case(void) {
     check_elementwise(expected);
     check_quantization(8, expected);
     check_quantization(4, expected);
+    check_quantization(2, expected);
     check_finite(expected);
   }
   for (size_t row = 0; row < max_rows; row++) free(memory[row]);

@@ -31,7 +31,7 @@ extension Parameter {
 
   static let rounding = Parameter.integer(
     "rounding", 0, in: 0...100,
-    "with int8 or int4, how many roundings of each block a search tries in order to send the most harmful one")
+    "in a quantized run, how many roundings of each block a search tries in order to send the most harmful one")
 
   /// The parameter `disguise` of attacks that use a `DirectionSearch`, with `kind` as its default.
   static func disguise(_ kind: Disguise.Kind) -> Parameter {

@@ -12,7 +12,7 @@ struct FalseIncrements: Fault {
 
   mutating func rewrite(_ action: Action) -> [Action] {
     guard configuration.isQuantized, case .send(.vector(.model, let step, let model), let receivers) = action,
-      step < configuration.training.steps, model.count == configuration.dimension
+      model.count == configuration.dimension
     else { return [action] }
     let messages = sent[step]?.messages ?? lies(about: model, of: step)
     sent = sent.filter { $0.key >= step - configuration.retainedIncrements }
@@ -37,7 +37,7 @@ struct FalseIncrements: Fault {
 
   static let description = FaultDescription(
     "false-increments", of: [.server],
-    summary: "lies in the increments of a run with int8 or int4",
+    summary: "lies in the increments of a quantized run",
     details:
       "It sends the longest chain of increments, each of which is 100 times the true one, reversed. Step by step, it "
       + "adds the hash of the false result, the true hash, or a hash of no model, and then sends the true hash alone. "

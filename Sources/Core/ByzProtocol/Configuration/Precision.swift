@@ -3,7 +3,7 @@ import ByzSchema
 
 /// The format of momentums and of increments, the changes of a server's model in one step. Models are never rounded.
 package enum Precision: String, CaseIterable, Sendable {
-  case float32, int8, int4
+  case float32, int8, int4, int2
 
   /// The bits of an element, without the scale of its block.
   package var bits: Int {
@@ -11,6 +11,7 @@ package enum Precision: String, CaseIterable, Sendable {
     case .float32: 32
     case .int8: 8
     case .int4: 4
+    case .int2: 2
     }
   }
 
@@ -94,9 +95,10 @@ extension ProtocolConfiguration {
 extension FieldDeclaration<TrainingParameters> {
   static var precision: Self {
     Self(
-      "precision", \.precision, .choice(), scope: .shared,
+      "precision", \.precision, .choice(), scope: .shared, hasFixedDefault: false,
       "The number format of momentums, and of the changes by which servers update their models. `int8` sends about a "
-        + "quarter of the bytes, and `int4` an eighth. Tensors with fewer than \(Precision.minRoundedElements) numbers "
-        + "are not rounded. Both need the protocol `agreed`.")
+        + "quarter of the bytes of `float32`, `int4` an eighth, and `int2` a fifteenth. These three need the protocol "
+        + "`agreed`, and round no tensor with fewer than \(Precision.minRoundedElements) numbers. Default: `int8`, but "
+        + "`float32` with another protocol, with the rule `fedavg`, or if the model has only such small tensors.")
   }
 }

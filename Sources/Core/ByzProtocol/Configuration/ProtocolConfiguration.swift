@@ -156,7 +156,7 @@ package struct ProtocolConfiguration: Sendable {
   private func steps(of message: Message) -> Int {
     switch message {
     case .vector(.model, _, _), .forwarded(.model, _, _, _), .request(.model, _), .incrementRequest: modelSteps
-    case .vector(.finalModel, _, _), .request(.finalModel, _): modelSteps
+    case .hash(.model, _, _), .vector(.finalModel, _, _), .request(.finalModel, _): modelSteps
     default: training.steps
     }
   }
@@ -226,6 +226,7 @@ package struct ProtocolConfiguration: Sendable {
     case .increment(_, let increment):
       return !isQuantized ? .unexpected : increment.count == dimension ? nil : .wrongDimension
     case .incrementRequest(let step, let base):
+      if base == step { return agreesOnInputs ? nil : .unexpected }
       return !isQuantized ? .unexpected : (0..<step).contains(base) ? nil : .outOfRange
     case .agreement(let message):
       return agreementParameters(of: message.instance).map(message.fits) == true ? nil : .unexpected

@@ -15,6 +15,8 @@ import ByzNumerics
 /// 5. **Two timers end a node.** With a result, it exits when all peers are done, or `linger_ms` after n_ps - f_ps
 ///    servers are. Otherwise it gives up at a deadline.
 ///
+/// A worker normally has the final model before the certificate, since servers deliver it like the model of any step.
+///
 /// In a run without certificates, the result is the wrapped machine's final model. That machine gets the servers' final
 /// models of any generation. It then keeps answering slower peers, but enters no generation. If no server may be
 /// Byzantine, any server's final model is a result, too.
@@ -60,6 +62,8 @@ package struct Ending: Machine {
   /// The peers whose next final model is accepted. Each one costs a pass over it.
   private var expected: Set<NodeID>
   private var askedAt: [NodeID: Duration] = [:]
+  /// Until when a worker that has made the last step leaves it to the wrapped machine to get the final model.
+  private var finalModelDueAt = Duration.zero
   /// The certificate of each peer that has said that it has a result; empty if it has sent no valid one.
   private var offers: [NodeID: [SignedStatement]] = [:]
   /// The peers that may still need the result.
@@ -206,15 +210,20 @@ extension Ending {
       case .notify(.finalModel(let model, let servers)):
         actions += complete(with: model, from: servers)
         continue
-      case .send(.vector(.model, lastStep, _), _) where signatures != nil:
-        actions += sign()
+      case .send(let message, let receivers) where message.committedStep == lastStep && signatures != nil:
+        // Servers take a final model only by rule 4.
+        let workers = receivers.filter { $0.role == .worker }
+        actions += sign() + (workers.isEmpty ? [] : [.send(message, to: workers)])
         continue
       case .send(let message, _) where message.isFarewell:
         farewell = message
         lingeringSince = now
         hasNews = true
       case .enter(let generation, _, _): self.generation = generation
-      case .report(.updated), .report(.estimated): noteStep()
+      case .report(.updated): noteStep()
+      case .report(.estimated(let step, _, _, _, _)):
+        noteStep()
+        if step == lastStep - 1 { finalModelDueAt = now + (stepTimes.median ?? .zero) * 2 }
       default: break
       }
       actions.append(action)
@@ -264,21 +273,19 @@ extension Ending {
 
   private var hasSigned: Bool { signatures?.newest(of: id)?.statement.generation == generation }
 
-  /// Signs the server's final model, which `SigningGuard` has just let pass, and sends it to the workers unasked.
+  /// Signs the server's final model, which `SigningGuard` has just let pass.
   private mutating func sign() -> [Action] {
     guard !hasSigned, let held, let hash = held.hash, let signed = signatures?.sign(hash, in: generation) else {
       return []
     }
     hasNews = true
-    let workers = peers.filter { $0.role == .worker && awaited.contains($0) }
     return [.persistStatement(signed), .send(.statements(.finalModel, [signed]), to: peers)]
-      + (workers.isEmpty ? [] : [.send(.vector(.finalModel, step: lastStep, held.vector), to: workers)])
   }
 
   /// Rule 4. A model of another generation is only held: signing it could divide this generation's signatures.
   private mutating func adoptVouchedModel() -> [Action] {
     guard certificate == nil, !hasSigned, let vouching = signatures?.vouching else { return [] }
-    if held == nil, let model = vouching.lazy.compactMap(model(signedBy:)).first {
+    if held == nil || id.role == .worker, let model = vouching.lazy.compactMap(model(signedBy:)).first {
       held = model
       // Its site can then export the model even if it stops the worker before there is a certificate.
       if id.role == .worker, !hasLeft { return save(model.vector) }
@@ -349,7 +356,7 @@ extension Ending {
   /// Asks one peer after the other, since a peer that offers a model may withhold it. Asking all of them costs no more
   /// than the vectors of a step.
   private mutating func requestModel() -> [Action] {
-    guard certificate == nil, !hasLeft else { return [] }
+    guard certificate == nil, !hasLeft, held != nil || now >= finalModelDueAt else { return [] }
     // On a slow link, the reply takes a part of a step.
     let pause = (stepTimes.median ?? .zero) / 4
     let due = sources.filter { now >= askedAt[$0].map { $0 + pause } ?? .zero }

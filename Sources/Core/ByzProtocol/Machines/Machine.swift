@@ -118,6 +118,8 @@ package enum Timer: Hashable, Sendable {
   case grace(VectorKind, step: Int)
   /// A part of the wait for a pulled model is over. `attempt` counts the servers tried in this step, from 0.
   case pull(step: Int, attempt: Int)
+  /// The wait for the model of a worker's home server is over (`StandIns`).
+  case home(step: Int)
   /// Missing vectors must be requested again.
   case retry(VectorKind, step: Int)
   /// A wait within an agreement on inputs is over.

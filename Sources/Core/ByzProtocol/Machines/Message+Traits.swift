@@ -132,7 +132,7 @@ extension Message {
     switch traits.slot {
     case .vector(let kind, let step): kind.slot(ofStep: step, retaining: retainedSteps)
     case .hash(let kind, let step): .hash(kind, step: step % retainedSteps)
-    case .increment(let step): .increment(step: step % (retainedSteps + Precision.int4.vectorsPerModel))
+    case .increment(let step): .increment(step: step % (retainedSteps + Precision.int2.vectorsPerModel))
     case .agreement(let kind, let step): .agreement(kind, step: step % (2 * (retainedSteps + InstanceID.maxExtraSteps)))
     case .input(let kind, let step, let author):
       .input(kind, step: step % (2 + InstanceID.extraSteps(dimension: vector?.count ?? 0)), author: author)

@@ -60,7 +60,8 @@ package enum Message: Hashable, Sendable {
   /// The quantized change from the sender's model of `step` to its next one. It is not signed, since a worker uses the
   /// result only if that has the hash which the sender has signed (`IncrementChains`).
   case increment(step: Int, Vector)
-  /// Requests the model of `step` as increments from the model of the earlier step `base`, which the worker has.
+  /// Requests the model of `step` as increments from the model of the earlier step `base`, which the worker has. If
+  /// `base` is `step` itself, it requests only the hash.
   case incrementRequest(step: Int, base: Int)
   /// What the sender, a server, has said in an agreement on inputs.
   indirect case agreement(AgreementMessage)

@@ -3,8 +3,8 @@
 /// A worker needs a model only once if honest servers have the same one. So servers take turns in sending it, and the
 /// others send its hash or nothing. A worker that lacks a model requests it.
 ///
-/// A server at the worker's own site always has a turn. With its model and the others' hashes, the worker can begin
-/// before any model has crossed a slow link.
+/// A worker whose site has a server, its *home server*, gets every model from that one alone, so that no model crosses a
+/// slow link. If that fails, the worker asks the servers whose turn it would be otherwise (`StandIns`).
 package enum ModelDelivery: Equatable {
   case model, hash, nothing
   /// The hash, and the increments that lead to the model from that of the step `base`, which the worker has.
@@ -14,27 +14,32 @@ package enum ModelDelivery: Equatable {
 extension ProtocolConfiguration {
   /// How `server` delivers its model of `step` to `worker`.
   package func delivery(from server: NodeID, to worker: NodeID, at step: Int) -> ModelDelivery {
-    guard step < training.steps, let sender = quorums.position(of: server), let receiver = quorums.position(of: worker)
-    else { return .model }
     switch kind {
     case .paper:
       return .model
     case .agreed:
-      guard agreesOnInputs else { return .model }
-      // It is the turn of f_ps + 1 servers, so that any n_ps - f_ps replies include one of them.
-      let count = quorums.servers.count
-      let senders = quorums.servers.byzantine + 1
-      var hasTurn = (sender + senders * receiver + step) % count < senders
-      if let home = homeServers[worker].flatMap(quorums.position) {
-        // The others take turns by their distance from it, so that equal sites send equally much in each step.
-        let distance = (sender + count - home) % count
-        hasTurn = distance == 0 || (distance + step) % (count - 1) < senders - 1
-      }
-      return hasTurn || sendsWholeModels ? .model : .hash
+      guard agreesOnInputs, !sendsWholeModels else { return .model }
+      // After the last step, servers that are done would not answer a request for an increment.
+      if let home = homeServers[worker], step < training.steps { return server == home ? .model : .hash }
+      return hasTurn(server, for: worker, at: step) ? .model : .hash
     case .synchronous:
       if pullOrder(of: worker.index, at: step).first == server { return .model }
-      return isReference(step) ? .model : .nothing
+      return isReference(step) || step == training.steps ? .model : .nothing
     }
+  }
+
+  /// Whether `server` is one of the f_ps + 1 whose turn it is, so that any n_ps - f_ps replies include one of them. A
+  /// home server always has a turn.
+  package func hasTurn(_ server: NodeID, for worker: NodeID, at step: Int) -> Bool {
+    guard let sender = quorums.position(of: server), let receiver = quorums.position(of: worker) else { return true }
+    let count = quorums.servers.count
+    let senders = quorums.servers.byzantine + 1
+    guard let home = homeServers[worker].flatMap(quorums.position) else {
+      return (sender + senders * receiver + step) % count < senders
+    }
+    // The others take turns by their distance from it, so that equal sites send equally much in each step.
+    let distance = (sender + count - home) % count
+    return distance == 0 || (distance + step) % (count - 1) < senders - 1
   }
 
   /// The servers that send `worker` their model of `step`, or its hash, without a request.

@@ -4,14 +4,14 @@
 /// answered again, after ever longer pauses. With `retry_ms` = 250 and a request every 3 ms, replies go out after 0,
 /// 125, 375, 875, 1875, 2875, ... ms. The first pause is at least as long as the vector takes at 1 Gbit/s.
 ///
-/// In a quantized run, one model is as large as the vectors of 4 steps (`int8`) or 8 steps (`int4`). So each peer also
-/// has a *quota*: the bytes of two models per period of 8 or 16 steps. Models and repeated replies count against it. A
+/// In a quantized run, one model is as large as the vectors of 4 steps (`int8`) to 16 steps (`int2`). So each peer also
+/// has a *quota*: the bytes of two models per period of 8 to 32 steps. Models and repeated replies count against it. A
 /// lagging server needs 2 f_ps + 1 models of one step. So all nodes renew the quotas at the same steps, and forwarded
 /// models have a separate quota of one model per author.
 ///
 /// The run may depend on a peer that has used up its quota. So a peer may *burst*, that is, exceed its quota, once a
 /// step has taken twice the usual time. Bursts can themselves delay steps, so this threshold doubles after each step
-/// with a burst, up to 8 or 16. It halves after each period in which the peer stays within its quota.
+/// with a burst, up to 8 to 32. It halves after each period in which the peer stays within its quota.
 struct ReplyThrottle {
   private struct Request: Hashable {
     /// Nil for an increment.

@@ -75,7 +75,8 @@ extension ServerMachine {
     case .request(.model, let step):
       return sender.role == .server ? serve(sender, historyFrom: step) : serve(sender, modelFrom: step)
     case .incrementRequest(let step, let base):
-      return serve(sender, modelFrom: step, as: .increments(base: base))
+      let wantsHash = base == step && !configuration.sendsWholeModels
+      return serve(sender, modelFrom: step, as: wantsHash ? .hash : .increments(base: base))
     case .agreement(let message):
       let replies = inputs.agreement?.receive(message, from: sender, at: now) ?? []
       let models = inputs.agreement?.models(lackedBy: sender, of: message) ?? []

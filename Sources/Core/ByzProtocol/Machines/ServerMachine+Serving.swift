@@ -16,9 +16,24 @@ extension ServerMachine {
     let next = max(step + 1, service.models.newest?.step ?? 0)
     // In a synchronous run, servers take turns sending the model. A late worker cannot know whose turn it is.
     let isOutOfTurn = isLate && configuration.isSynchronous
-    let delivery = isOutOfTurn ? .model : configuration.delivery(from: id, to: worker, at: next)
-    return deliver(
-      delivery == .model && configuration.isQuantized ? .increments(base: step) : delivery, of: next, to: worker)
+    return deliver(isOutOfTurn ? .model : delivery(of: next, to: worker, whichHas: step), of: next, to: worker)
+  }
+
+  /// Offers the final model to all workers that take part, also to those that have not asked for it.
+  mutating func publishFinalModel() -> [Action] {
+    for worker in workers where inputs.departures.of(.worker)[worker] == nil {
+      // A server that does not linger cannot answer a worker that lacks the previous model.
+      let isWhole = configuration.settings.lingerMilliseconds == 0
+      guard isWhole || service.awaitedStep(of: worker) != step else { continue }
+      let delivery = isWhole ? .model : delivery(of: step, to: worker, whichHas: step - 1)
+      service.postpone(ModelService.Request(step: step, delivery: delivery), of: worker)
+    }
+    return publishModel()
+  }
+
+  private func delivery(of step: Int, to worker: NodeID, whichHas base: Int) -> ModelDelivery {
+    let delivery = configuration.delivery(from: id, to: worker, at: step)
+    return delivery == .model && configuration.isQuantized ? .increments(base: base) : delivery
   }
 
   /// Sends `worker` the model of `first` or a newer one, or its hash, as soon as there is one.

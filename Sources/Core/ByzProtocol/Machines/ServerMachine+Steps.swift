@@ -189,11 +189,7 @@ extension ServerMachine {
   private mutating func complete() -> [Action] {
     phase = .lingering
     progress.stage = .completed
-    forgetOld()
-    service.models.keep(model, of: step)
-    // Workers get the final model without a request.
-    let receivers = workers.filter { inputs.departures.of(.worker)[$0] == nil }
-    return receivers.isEmpty ? [] : [.send(.vector(.model, step: step, model), to: receivers)]
+    return publishFinalModel()
   }
 
   private mutating func sendCounts() -> [Action] {

@@ -6,7 +6,7 @@ import ByzNumerics
 /// The model is the coordinate-wise median of a quorum of servers' models. With agreement on inputs, most servers send
 /// only a hash, which the worker matches with another server's model. In a synchronous run, the worker uses a single
 /// server's model if the filters accept it (`WorkerMachine+Pulling.swift`). It completes the run only when it
-/// has the final model, the one after the last step. In a run with certificates, `Ending` gets that model instead.
+/// has the final model, the one after the last step. In a run with certificates, `Ending` decides on that.
 ///
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), section 3.2, Scatter; momentum at the worker after El-Mhamdi
 /// et al., ICLR 2021.
@@ -41,7 +41,8 @@ package struct WorkerMachine: TrainingMachine {
   /// Collects the servers' models. During a gradient computation it collects for the next step, or for the same one if
   /// a filter may still reject the candidate.
   var models: QuorumCollector
-  private var chains: IncrementChains
+  var chains: IncrementChains
+  var standIns: StandIns
   var wait: QuorumWait
   var waitPolicy: WaitPolicy
   /// How much the worker computes in each step.
@@ -93,6 +94,7 @@ package struct WorkerMachine: TrainingMachine {
     servers = configuration.quorums.serverIDs
     models = QuorumCollector(of: .model, by: servers, wanting: 0, in: configuration)
     chains = IncrementChains(configuration)
+    standIns = StandIns(of: id, in: configuration)
     waitPolicy = WaitPolicy(configuration)
     work = configuration.work.reduced(to: workShare)
     wait = waitPolicy.wait(for: .model, step: 0)
@@ -164,6 +166,9 @@ package struct WorkerMachine: TrainingMachine {
       return reference.report(shares, at: candidate.step)
     case (.collecting, .timer(.grace)):
       if case .timer(let timer) = event { wait.end(timer) }
+      return collect()
+    case (.collecting, .timer(.home(let step))):
+      standIns.endWait(of: step)
       return collect()
     case (.collecting, .timer(wait.retryTimer)):
       // Retry only when late: each request costs a whole model, and a hash may already be on its way.
@@ -274,11 +279,6 @@ extension WorkerMachine {
     return awaitQuorum() + askIfNotSent(step) + collect()
   }
 
-  private func askIfNotSent(_ step: Int) -> [Action] {
-    let senders = configuration.modelSenders(to: id.index, at: step)
-    return ask(missing.filter { !senders.contains($0) })
-  }
-
   private mutating func awaitQuorum(afterPulling: Bool = false) -> [Action] {
     phase = .collecting
     wait =
@@ -337,7 +337,7 @@ extension WorkerMachine {
 
   /// Whether `server` has sent its model or, with agreement, its hash. Unknown models are fetched only to fill a
   /// quorum.
-  private func hasAnswered(_ server: NodeID, at step: Int) -> Bool { models.inbox.hasAnswer(step, from: server) }
+  func hasAnswered(_ server: NodeID, at step: Int) -> Bool { models.inbox.hasAnswer(step, from: server) }
 
   /// Starts the gradient computation at the median of the models of `step`. After the last step, that median is the
   /// final model, and the worker takes no further step.
@@ -355,16 +355,21 @@ extension WorkerMachine {
     for server in servers where !contributors.contains(server) { noteAbsent(server) }
     for server in contributors { notePresent(server) }
     if configuration.areVectorsSigned { keptQuorum.keep(vectors, of: step) }
+    if !vectors.contains(where: { $0.sender == standIns.home && $0.vector == parameters }) {
+      standIns.noteFailure(at: step)
+    }
     chains.rebase(on: parameters, of: step, from: vectors)
+    // The node tells its operator how a server's first model differs from the others.
+    let requests = step == 0 ? models.requestUnresolved() : []
     models.inbox.want(step + 1)
     if step == configuration.training.steps {
       phase = .lingering
       progress.stage = .completed
       return [.notify(.finalModel(parameters, contributors: contributors))]
     }
-    return compute(
-      Candidate(
-        step: step, parameters: parameters, contributors: contributors, distances: distances, source: .median))
+    let candidate = Candidate(
+      step: step, parameters: parameters, contributors: contributors, distances: distances, source: .median)
+    return requests + compute(candidate)
   }
 
   mutating func compute(_ candidate: Candidate) -> [Action] {
@@ -404,35 +409,6 @@ extension WorkerMachine {
       waitPolicy.beginStep(at: now)
       return collectFromAll(afterPulling: false)
     }
-    guard newest.count - servers.count(where: awaitsIncrement) >= quorum else { return [] }
-    // A quorum has answered, but too few hashes match a known model. Either a server withheld its model or increment,
-    // or the servers' models differ. Request the unknown models.
-    let requests = models.requestUnresolved { [chains, step = models.wanted] in chains.request(step, from: $0) }
-    guard newest[0] > models.wanted, !wait.hasRequestedEarly else { return requests }
-    // Some servers left this step before the worker requested their models, which they still keep.
-    wait.hasRequestedEarly = true
-    return requests + ask(missing.filter { !hasAnswered($0, at: models.wanted) })
-  }
-
-  /// Whether it is the turn of `server` to send an increment, and only its hash has arrived.
-  private func awaitsIncrement(of server: NodeID) -> Bool {
-    let step = models.wanted
-    return configuration.isQuantized && configuration.delivery(from: server, to: id, at: step) == .model
-      && models.inbox.isUnresolved(step, by: server) && !chains.hasIncrement(before: step, from: server)
-  }
-
-  private var missing: [NodeID] { models.missing(models.wanted) }
-
-  func ask(_ peers: [NodeID]) -> [Action] { chains.request(models.wanted, from: peers) }
-
-  /// If any server is ahead, requests newer models from the servers that have already sent theirs. The others may have
-  /// skipped or discarded the wanted step, so a quorum may exist only for a newer one. At the end of a run, servers
-  /// would not send these models unasked.
-  private func askForNewer() -> [Action] {
-    let holders = servers.filter { models.inbox.holds(models.wanted, from: $0) }
-    guard models.newestSteps.first ?? 0 > models.wanted else { return [] }
-    let next = Dictionary(grouping: holders) { (models.inbox.newestStep(from: $0) ?? models.wanted) + 1 }
-    return next.filter { $0.key < configuration.modelSteps }.sorted { $0.key < $1.key }
-      .flatMap { chains.request($0.key, from: $0.value) }
+    return newest.count >= quorum ? askIfUnmatched() : []
   }
 }

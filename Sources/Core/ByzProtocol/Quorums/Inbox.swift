@@ -113,6 +113,11 @@ extension Inbox {
 
   func isUnresolved(_ step: Int, by peer: NodeID) -> Bool { unresolved.contains { $0.peer == peer && $0.step == step } }
 
+  /// Whether `takePeersToAsk` has returned `peer` for the wanted step.
+  func isRequested(from peer: NodeID) -> Bool {
+    unresolved.contains { $0.peer == peer && $0.step == wanted && $0.isRequested }
+  }
+
   /// Whether the vector of `step` or its hash has arrived.
   func hasAnswer(_ step: Int, from peer: NodeID) -> Bool { holds(step, from: peer) || isUnresolved(step, by: peer) }
 

@@ -155,6 +155,11 @@ struct WaitPolicy {
     stepTimes.median.map { time - began >= $0 + $0 } ?? true
   }
 
+  /// This `share` of the usual step, or of the current one if that is longer already; at least 1.
+  func milliseconds(forShareOfStep share: Double, at time: Duration) -> Int {
+    max(1, (max(stepTimes.median ?? .zero, time - began) * share).wholeMilliseconds)
+  }
+
   /// The value for `ReplyThrottle.lateness`; nil if no quotas apply.
   func latenessForQuotas(at time: Duration) -> Double? {
     guard configuration.isQuantized, !configuration.sendsWholeModels else { return nil }

@@ -78,11 +78,23 @@ void byz_scale(
 // Whether no element is a NaN or an infinity.
 bool byz_is_finite(enum byz_instructions instructions, const float *elements, size_t length);
 
-// Quantized elements are in blocks of 128. A block has a scale in bfloat16, and then a signed integer of 8 or 4 `bits`
-// for each element. With 4 bits, byte i has integer i in its lower half, and integer i + 64 in its upper half.
+// Quantized elements are in blocks of 128. A block has a scale in bfloat16, and then an integer of 8, 4 or 2 `bits` for
+// each element. Byte i has integer i in its lowest bits, above these integer i + 16 * bits, and so on.
+//
+// | bits | the integer k stands for the scale times |
+// | ---- | ---------------------------------------- |
+// | 8    | k^4 / 2^21, with the sign of k           |
+// | 4    | k, which has a sign                      |
+// | 2    | 3, 10, -3 or -10, for k from 0 to 3      |
 enum { byz_quantized_block = 128 };
 // The bfloat16 encodings of 2^-100 and 2^100. Between these scales, no decoded element is subnormal or infinite.
 enum { byz_min_scale = (127 - 100) << 7, byz_max_scale = (127 + 100) << 7 };
+
+// The best four levels for a normal distribution are 0.453 and 1.510 standard deviations on each side, divided at 0.982
+// (Max, "Quantizing for Minimum Distortion", 1960). Their ratio is 3 to 10.
+enum { byz_inner_level = 3, byz_outer_level = 10 };
+// 127^4 / 2^21, rounded down.
+enum { byz_max_power = 124 };
 
 static inline size_t byz_block_bytes(int bits) { return 2 + byz_quantized_block * (size_t)bits / 8; }
 
@@ -94,16 +106,21 @@ static inline float byz_block_scale(const void *block) {
   return code >= byz_min_scale && code <= byz_max_scale ? scale.value : __builtin_nanf("");
 }
 
-// Writes the blocks of `length` elements, and pads the last one with zeros. The scale is the largest magnitude divided
-// by 127 or 7, rounded up. Integers are the nearest, ties to even. A block without a valid scale is all zero bytes.
+// Writes the blocks of `length` elements, and pads the last one with zeros. Scales are rounded up. A block without a
+// valid scale is all zero bytes.
 //
-// With 4 bits, element i is first divided by 128, or by -128 if bit i modulo 64 of SplitMix64(2 step + i / 64) is set.
-// Then comes a Hadamard transform: for the distances 1, 2, ..., 64, each pair (a, b) becomes (a + b, a - b).
+// With 8 or 4 bits, the scale is the largest magnitude divided by 124 or 7. Integers are the nearest, ties to even, but
+// with 8 bits only a zero becomes 0. With 2 bits, the scale keeps the product of the block with its original, so that
+// rounding does not shorten steps. The smallest scale then stands for a block of zeros.
+//
+// With 4 or 2 bits, element i is first divided by 128, or by -128 if bit i modulo 64 of SplitMix64(2 step + i / 64) is
+// set. Then comes a Hadamard transform: for the distances 1, 2, ..., 64, each pair (a, b) becomes (a + b, a - b).
 void byz_quantize(
   enum byz_instructions instructions, int bits, uint64_t step, const float *elements, size_t length, void *blocks);
 
-// Decodes `length` elements from `start` on. Nothing is rounded: each element is an integer of at most 11 bits times a
-// scale with 8 significant bits, which fits a float.
+// Decodes `length` elements from `start` on. With 8 bits, k^4 is rounded to a float, and then its product with the
+// scale. With fewer, nothing is rounded: each element is an integer of at most 11 bits times a scale with 8 significant
+// bits.
 void byz_dequantize(
   enum byz_instructions instructions, int bits, uint64_t step, const void *blocks, size_t start, size_t length,
   float *result);

@@ -33,10 +33,12 @@ extension Simulation {
         equivocations?.accepted(signed.statement, as: kind, by: node)
       }
     }
-    if case .received(.vector(let kind, configuration.training.steps, _), let sender, _) = event, !isRejected,
-      sender.role == .server, certificates == nil
-    {
-      checker.acceptedFinalModel(as: kind, from: sender, by: node)
+    if case .received(let message, let sender, _) = event, !isRejected, sender.role == .server, certificates == nil {
+      switch message {
+      case .vector(let kind, configuration.training.steps, _), .hash(let kind, configuration.training.steps, _):
+        checker.acceptedFinalModel(as: kind, from: sender, by: node)
+      default: break
+      }
     }
     for action in actions where nodes[node].condition == .running {
       checker.performed(action, fingerprint: fingerprints.of(action, by: node), by: node, at: now)

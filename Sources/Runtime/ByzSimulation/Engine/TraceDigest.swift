@@ -166,6 +166,7 @@ extension TraceDigest {
       add(19 << 32 | step)
       add(attempt)
     case .inputs(let instance, _): add(22 << 32 | instance.step)
+    case .home(let step): add(23 << 32 | step)
     case .resume: add(20 << 32)
     case .generation: add(21 << 32)
     case .ending: add(16 << 32)

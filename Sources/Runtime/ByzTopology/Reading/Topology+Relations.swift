@@ -46,8 +46,9 @@ extension Topology {
     let hasShortForm = section["momentum"].value.map { $0.entries == nil } ?? false
     if hasShortForm { leftToProgram.remove(.momentumCoefficient) }
     fitDefaultsToLength()
+    let format = root["format"].integer(in: Self.formats) ?? Self.formatVersion
+    leftToProgram.subtract(EarlierReleases.fixedDefaults(in: format))
     if section["balance"].value == nil {
-      let format = root["format"].integer(in: Self.formats) ?? Self.formatVersion
       training.balance = EarlierReleases.defaultBalance(of: training, in: format) ?? defaultBalance
     }
     self = computing(with: model(of: nil))

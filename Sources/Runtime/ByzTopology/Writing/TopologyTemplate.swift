@@ -156,9 +156,7 @@ extension TopologyTemplate {
         weight_decay: 1.0e-4
         aggregation: guarded-mda
       """
-    let precision = "\n  # For large models on slow links: a quarter of the bytes.\n  # precision: int8"
-    return (appDirectory == nil ? ofOthers : ofApp)
-      + (Self.kind(tolerating: byzantineServers) == .agreed ? precision : "")
+    return appDirectory == nil ? ofOthers : ofApp
   }
 
   /// The index of each worker's host. Hosts take turns until they have their number.

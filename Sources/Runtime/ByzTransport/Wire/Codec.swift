@@ -289,7 +289,7 @@ extension Codec {
       guard fields.elements == dimension else { throw .dimension(fields.elements) }
       return .increment(step: step, try vector(in: payload, count: dimension, as: format, owner))
     case .incrementRequest:
-      guard fields.elements < fields.step else { throw .step(fields.elements) }
+      guard fields.elements <= fields.step else { throw .step(fields.elements) }
       if let payload { throw .payloadLength(payload.count) }
       return .incrementRequest(step: try step(of: fields), base: Int(fields.elements))
     case .modelHash, .gatherModelHash:

@@ -13,12 +13,14 @@ struct TrafficEstimate {
   }
 
   private(set) var flows: [Flow] = []
-  /// What a run adds to its steps, since all servers send the first and the last model whole.
+  /// What a run adds to its steps: the first model, which travels whole.
   private(set) var endBytes = 0.0
   private let quorums: Quorums
   private let homeServers: [NodeID: NodeID]
-  /// How much more than the average server a worker's home server sends it. The others together send as much less.
+  /// What a worker gets from its home server beyond a hash. That replaces the models of all servers that take turns.
   private var homeBytes = 0.0
+  /// What the average server sends a worker without a home server, beyond a hash.
+  private var turnBytes = 0.0
 
   private static let header = Double(WireFormat.headerLength)
 
@@ -39,10 +41,14 @@ struct TrafficEstimate {
     let models = (topology.agreesOnInputs ? byzantine + 1 : pulled) / servers
     let hashes = configuration.isQuantized ? 1 : topology.agreesOnInputs ? 1 - models : 0
     // An increment is as large as a momentum.
-    let usual = models * momentum + hashes * hash
+    homeBytes = configuration.isQuantized ? momentum : momentum - hash
+    turnBytes = models * homeBytes
+    let workers = Double(quorums.workers.count)
+    let homeShare = Double(homeServers.count) / workers
+    let usual = models * momentum + hashes * hash + homeShare * (homeBytes / servers - turnBytes)
     add("models to workers", .server, .worker, usual)
-    homeBytes = momentum + (configuration.isQuantized ? hash : 0) - usual
-    endBytes = (2 * model - usual) * servers * Double(quorums.workers.count)
+    let firstSenders = topology.agreesOnInputs ? homeShare + (1 - homeShare) * (byzantine + 1) : servers
+    endBytes = model * firstSenders * workers
     add("momentums to servers", .worker, .server, momentum)
     add("gathers", .server, .server, gathers * (topology.agreesOnInputs ? hash : model))
     let counts = 1 / Double(min(10, topology.training.evaluateEvery))
@@ -99,9 +105,12 @@ struct TrafficEstimate {
     func outside(_ role: Role) -> Double { Double(quorums.group(of: role).count) - inside(role) }
     var sent = flows.reduce(0) { $0 + $1.bytes * inside($1.sender) * outside($1.receiver) }
     var received = flows.reduce(0) { $0 + $1.bytes * outside($1.sender) * inside($1.receiver) }
-    for (worker, home) in homeServers {
+    // The flows have the average over all pairs of a server and a worker.
+    let homeShare = Double(homeServers.count) / Double(quorums.workers.count)
+    let average = homeShare * homeBytes / Double(quorums.servers.count) + (1 - homeShare) * turnBytes
+    for worker in quorums.workerIDs where !homeServers.isEmpty {
       for server in quorums.serverIDs where nodes.contains(server) != nodes.contains(worker) {
-        let bytes = server == home ? homeBytes : -homeBytes / Double(quorums.servers.count - 1)
+        let bytes = (homeServers[worker].map { $0 == server ? homeBytes : 0 } ?? turnBytes) - average
         if nodes.contains(server) { sent += bytes } else { received += bytes }
       }
     }
