@@ -27,6 +27,9 @@ import ByzNumerics
 public func widenedMedian(of inputs: [Vector], tolerating f: Int, threads: Int = 1) -> Vector {
   let belowMedian = (inputs.count - 1) / 2
   let dropped = max(f, belowMedian - f)
+  // Servers that agree have equal models. The result is then that very vector, whose hash and memory are known.
+  let needed = inputs.count - min(dropped, belowMedian)
+  if let common = inputs.first(where: { one in inputs.count { $0 == one } >= needed }) { return common.decoded }
   guard dropped < belowMedian else { return coordinatewiseMedian(of: inputs, threads: threads) }
   return sortedFold(.middle, dropping: dropped, of: inputs, threads: threads)
 }

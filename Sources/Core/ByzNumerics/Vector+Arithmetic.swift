@@ -36,6 +36,12 @@ extension Vector {
     return norm
   }
 
+  /// Whether all elements are zero. It stops at the first piece that has another element.
+  package var isZero: Bool {
+    let length = 1 << 14
+    return stride(from: 0, to: count, by: length).allSatisfy { part($0..<min(count, $0 + length)).norm == 0 }
+  }
+
   /// The Euclidean distance to `other`. The squares are summed in double precision.
   ///
   /// - Precondition: both vectors have the same length.
@@ -72,11 +78,17 @@ extension Vector {
   }
 
   /// Returns a new vector with the elements `factor * self[i]`, computed in single precision.
-  public func scaled(by factor: Float) -> Vector {
-    Vector(uninitialized: count) { result in
-      decoded.withUnsafeBufferPointer { elements in
-        for index in 0..<count { result[index] = factor * elements[index] }
+  public func scaled(by factor: Float) -> Vector { scaled(by: factor, joinedWith: nil) }
+
+  /// `scaled(by:)`, followed by the unchanged elements of `rest`.
+  package func scaled(by factor: Float, joinedWith rest: Vector?) -> Vector {
+    Vector(uninitialized: count + (rest?.count ?? 0)) { result in
+      guard let target = result.baseAddress else { return }
+      withElements(of: [self]) { rows in
+        guard let elements = rows[0] else { return }
+        for index in 0..<count { target[index] = factor * elements[index] }
       }
+      if let rest { rest.decode(0..<rest.count, to: target + count) }
     }
   }
 
@@ -110,6 +122,15 @@ extension Vector {
 
   /// The `part(_:)` with the last `length` elements.
   package func suffix(_ length: Int) -> Vector { part(count - length..<count) }
+
+  /// Evenly spaced parts that cover a sixteenth of a large vector, or all of a small one. Any 16 consecutive `number`s
+  /// together cover all elements.
+  package func sample(number: Int) -> [Vector] {
+    let length = 4096
+    let distance = 16 * length
+    guard count > distance else { return [self] }
+    return stride(from: number % 16 * length, to: count, by: distance).map { part($0..<min(count, $0 + length)) }
+  }
 
   /// This vector, followed by the last `length` elements of `other`. If `length` is 0, nothing is copied.
   package func joined(withLast length: Int, of other: Vector) -> Vector {

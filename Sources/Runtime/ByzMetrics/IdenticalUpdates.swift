@@ -1,4 +1,3 @@
-import ByzAggregation
 import ByzNumerics
 import ByzProtocol
 
@@ -12,13 +11,10 @@ package struct IdenticalUpdates {
   /// - Parameter workers: the senders of the sample's inputs, ascending.
   package mutating func add(_ sample: AggregationSample, from workers: [NodeID]) {
     guard sample.inputs.count == workers.count else { return }
-    let inputNorms = norms(over: sample.inputs) { $0.map(\.norm) }
-    for (norm, indices) in Dictionary(grouping: workers.indices, by: { inputNorms[$0] }) where norm > 0 {
-      let group = indices.map { (workers[$0], sample.inputs[$0]) }
-      for (worker, vector) in group {
-        samples[worker, default: 0] += 1
-        if group.contains(where: { $0 != worker && $1 == vector }) { matches[worker, default: 0] += 1 }
-      }
+    let sent = zip(workers, sample.inputs).filter { !$1.isZero }
+    for (worker, vector) in sent {
+      samples[worker, default: 0] += 1
+      if sent.contains(where: { $0 != worker && $1 == vector }) { matches[worker, default: 0] += 1 }
     }
   }
 

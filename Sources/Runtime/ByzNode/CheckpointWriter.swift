@@ -29,7 +29,7 @@ final class CheckpointWriter: Sendable {
     self.node = node
     self.directory = directory
     self.logger = logger
-    thread = WorkThread(name: "checkpoints", prepare: {}, failed: { _ in })
+    thread = WorkThread(name: "checkpoints", niceness: 10, prepare: {}, failed: { _ in })
   }
 
   /// Queues `checkpoint`. If the disk is slower than the steps, some are skipped.

@@ -295,7 +295,9 @@ extension Topology {
     }
     if leftToProgram.contains(.checkpointEvery) {
       let affordable = training.privacy?.checkpointInterval(steps: training.steps) ?? .max
-      settings.checkpointEvery = min(training.fiftieth, long.settings.checkpointEvery, affordable)
+      // A step of a large built-in model takes hardly longer than a checkpoint.
+      let shortest = !model.isUserDefined && model.dimension >= 1_000_000 ? 4 : 1
+      settings.checkpointEvery = min(max(shortest, training.fiftieth), long.settings.checkpointEvery, affordable)
     }
     if leftToProgram.contains(.gatherEvery), quorums.servers.count > 1 {
       let canEquivocate = protocolKind == .paper && quorums.servers.byzantine > 0

@@ -125,7 +125,9 @@ extension AgreementInstances {
   /// Tells the others the hash of the rule's `memory`, if this gather compares memories.
   mutating func announce(memory: [Vector], at time: Duration) -> [Action] {
     guard configuration.agreementParameters(of: current)?.comparesMemory == true else { return [] }
-    return update(current, at: time) { $0.agreement.hold(ownMemory: Statement.Hash(of: memory)) }
+    let number = current.step / configuration.settings.memoryCheckEvery
+    let hash = Statement.Hash(of: memory.flatMap { $0.sample(number: number) })
+    return update(current, at: time) { $0.agreement.hold(ownMemory: hash) }
   }
 
   /// Lets the server announce its vectors, and vote once others support them.

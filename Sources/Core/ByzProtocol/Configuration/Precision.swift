@@ -83,10 +83,21 @@ extension ProtocolConfiguration {
   package func applying(_ increment: Vector, to model: Vector) -> Vector {
     Vector(uninitialized: dimension) { result in
       guard let target = result.baseAddress else { return }
-      increment.decode(0..<dimension, to: target)
-      model.withUnsafeBufferPointer { model in
-        // Adding 0 would turn -0 into 0, and so change the bits of a tensor that no worker trains.
-        for index in trained { target[index] = target[index] == 0 ? model[index] : target[index] + model[index] }
+      increment.decode(trained.count..<dimension, to: target + trained.count)
+      withElements(of: [model]) { rows in
+        guard let model = rows[0] else { return }
+        // A piece stays in the CPU cache between its decoding and the sum.
+        let length = 4096
+        for start in stride(from: 0, to: trained.count, by: length) {
+          let piece = start..<min(start + length, trained.count)
+          increment.decode(piece, to: target + start)
+          // Adding 0 would turn -0 into 0, and so change the bits of a tensor that no worker trains.
+          for index in piece {
+            let old = model[index]
+            let change = target[index]
+            target[index] = change == 0 ? old : change + old
+          }
+        }
       }
     }
   }

@@ -97,8 +97,8 @@ package struct ProtocolSettings: Hashable, Sendable {
     .integer(
       "every", \.checkpointEvery, in: 0...NumberBounds.maxValue, scope: .shared, hasFixedDefault: false,
       "The number of steps between checkpoints; 0 for none. A node that is stopped saves one, too. Default: a "
-        + "fiftieth of the steps, from 1 to 100. With `training.privacy`, it is also at most a fifth of the steps that "
-        + "its `reserve` pays for."),
+        + "fiftieth of the steps, from 1 to 100, and at least 4 for a built-in model with a million parameters or "
+        + "more. With `training.privacy`, it is also at most a fifth of the steps that its `reserve` pays for."),
     .integer(
       "keep_best", \.keptBestModels, in: 0...100, scope: .shared,
       "The number of its [best models](output.md#the-best-model) that each server keeps for `byzsgd export --best`; 0 "

@@ -55,29 +55,30 @@ extension ServerMachine {
   /// The model plus `factor` times `direction`. In a quantized run, the server adds the rounded increment that workers
   /// get.
   mutating func updatedModel(adding factor: Float, times direction: Vector, after momentums: StepInputs) -> Vector {
+    let statistics = statistics(of: momentums)
     guard let format = configuration.quantization(at: step) else {
       let trained = model.dropLast(configuration.statistics).adding(factor, times: direction)
-      return appendingStatistics(of: momentums, to: trained)
+      return statistics.map(trained.joined) ?? trained
     }
-    let increment = appendingStatistics(of: momentums, to: direction.scaled(by: factor)).quantized(as: format)
+    let increment = direction.scaled(by: factor, joinedWith: statistics).quantized(as: format)
     let result = configuration.applying(increment, to: model)
     service.update = (step, increment, result)
     return result
   }
 
-  /// Appends the model's statistics, such as running means: the median of the workers' values, or their average if
-  /// no worker may be Byzantine or the rule has no defence.
-  private func appendingStatistics(of received: StepInputs, to trained: Vector) -> Vector {
-    guard configuration.statistics > 0 else { return trained }
-    let range = trained.count..<configuration.dimension
+  /// The model's statistics, such as running means: the median of the workers' values, or their average if no worker
+  /// may be Byzantine or the rule has no defence. Nil if it has none.
+  private func statistics(of received: StepInputs) -> Vector? {
+    guard configuration.statistics > 0 else { return nil }
+    let range = configuration.trained.count..<configuration.dimension
     let statistics = received.vectors.map { $0.vector.part(range) }
     guard configuration.isWeighted else {
       let isTrusting = configuration.quorums.workers.byzantine == 0 || configuration.rule.name == Average().name
-      guard isTrusting else { return trained.joined(with: coordinatewiseMedian(of: statistics)) }
-      return trained.joined(with: Average().aggregate(statistics, tolerating: 0, in: context(of: received)).vector)
+      guard isTrusting else { return coordinatewiseMedian(of: statistics) }
+      return Average().aggregate(statistics, tolerating: 0, in: context(of: received)).vector
     }
     let average = configuration.rule.aggregate(statistics, tolerating: 0, in: context(of: received))
-    return trained.joined(with: average.selected.isEmpty ? model.part(range) : average.vector)
+    return average.selected.isEmpty ? model.part(range) : average.vector
   }
 
   func reportIfFewMomentums(_ momentums: StepInputs) -> [Action] {

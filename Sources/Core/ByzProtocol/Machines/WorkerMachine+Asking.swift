@@ -32,11 +32,18 @@ extension WorkerMachine {
   mutating func askIfUnmatched() -> [Action] {
     let step = models.wanted
     guard standIns.reliesOnHome(at: step), let home = standIns.home else { return askForUnknownModels() }
-    let patience = waitPolicy.milliseconds(forShareOfStep: StandIns.patience, at: now)
     let mayStillSend = awaitsModel(of: home) || (missing.contains(home) && !hasAnswered(home, at: step))
-    if mayStillSend, let timer = standIns.awaitHome(at: step, forMilliseconds: patience) { return timer }
+    if mayStillSend, let timer = awaitHomeServer() { return timer }
     standIns.noteFailure(at: step)
     return ask(standIns.asked(at: step).filter(missing.contains)) + askForUnknownModels()
+  }
+
+  /// Starts the wait for the home server, unless that runs. Returns nil once it is over.
+  private mutating func awaitHomeServer() -> [Action]? {
+    // At the start, the worker waits for all servers anyway.
+    if models.wanted == 0 { return wait.runGrace() }
+    let patience = waitPolicy.milliseconds(forShareOfStep: StandIns.patience, at: now)
+    return standIns.awaitHome(at: models.wanted, forMilliseconds: patience)
   }
 
   private mutating func askForUnknownModels() -> [Action] {

@@ -43,8 +43,9 @@ package struct MomentumEstimator: Sendable {
   package mutating func update(gradient: Vector, at parameters: Vector, share: Double = 1) -> Vector {
     missedWeight *= 1 - share * (1 - beta)
     let weight = share / (1 - missedWeight)
-    return momentum(of: gradient.dropLast(statistics), at: parameters.dropLast(statistics), weight: weight)
-      .joined(withLast: statistics, of: gradient)
+    let trained = gradient.dropLast(statistics)
+    let result = momentum(of: trained, at: parameters.dropLast(statistics), weight: weight)
+    return result === trained ? gradient : result.joined(withLast: statistics, of: gradient)
   }
 
   private mutating func momentum(of gradient: Vector, at parameters: Vector, weight: Double) -> Vector {

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import copy
+import io
+import math
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from typing import Any
 
 import numpy as np
 from flwr.app import Array, ArrayRecord, RecordDict
+from numpy.lib import format as npy
 from numpy.typing import NDArray
 
 from .._data.names import Names
@@ -21,11 +24,30 @@ Arrays = dict[str, NDArray[Any]]
 
 # The rules without a defence. With them, servers average statistics like all other arrays.
 AVERAGES = "average", "fedavg"
+# Flower's name for the format of `np.save`.
+NPY = "numpy.ndarray"
+
+
+def view_of(array: Array) -> NDArray[Any]:
+    """As `array.numpy()`, but read-only and without a copy."""
+    file = io.BytesIO(array.data)
+    if array.stype != NPY or npy.read_magic(file) != (1, 0):
+        return array.numpy()
+    shape, is_fortran, dtype = npy.read_array_header_1_0(file)
+    flat = np.frombuffer(array.data, dtype, math.prod(shape), file.tell())
+    return flat.reshape(shape, order="F" if is_fortran else "C")
+
+
+def serialized(values: NDArray[Any]) -> Array:
+    """As `Array(values)`, with one copy instead of two."""
+    values = np.asarray(values, order="C")
+    npy.write_array_header_1_0(header := io.BytesIO(), npy.header_data_from_array_1_0(values))
+    return Array(str(values.dtype), values.shape, NPY, b"".join([header.getvalue(), values.ravel().data]))
 
 
 def arrays_in(record: ArrayRecord) -> Arrays:
     try:
-        return {name: array.numpy() for name, array in record.items()}
+        return {name: view_of(array) for name, array in record.items()}
     except (EOFError, TypeError, ValueError):
         raise UnsupportedError(
             "the app sends bytes or objects, or no model at all, but servers can combine only arrays of numbers: make "
@@ -34,7 +56,7 @@ def arrays_in(record: ArrayRecord) -> Arrays:
 
 
 def record_of(arrays: Arrays) -> ArrayRecord:
-    return ArrayRecord({name: Array(np.asarray(array)) for name, array in arrays.items()})
+    return ArrayRecord({name: serialized(array) for name, array in arrays.items()})
 
 
 def only_arrays(content: RecordDict, sender: str) -> Arrays:
@@ -140,7 +162,7 @@ class Layout:
         """Copies the arrays out of a vector, in the app's order and types."""
         arrays = {}
         for name, dtype in self._types.items():
-            values = vector.tensors.get(name, np.zeros(self._shapes[name]))
+            values = vector.tensors[name] if name in vector.tensors else np.zeros(self._shapes[name])
             arrays[name] = np.array(values if dtype.kind == "f" else np.rint(values), dtype)
         return arrays
 
@@ -148,7 +170,7 @@ class Layout:
         """Writes what a worker sends after it has trained from `common` to `own`."""
         for name in self.trained:
             precision = np.result_type(common[name], own[name], np.float32)
-            result.tensors[name][...] = np.subtract(common[name], own[name], dtype=precision)
+            np.subtract(common[name], own[name], out=result.tensors[name], dtype=precision)
         for name in self._measured:
             result.tensors[name][...] = own[name]
 
@@ -160,7 +182,8 @@ class Layout:
                 continue
             precision = np.finfo(np.float16 if dtype == np.float16 else np.float32)
             bounds = {"rtol": roundings * float(precision.eps), "atol": roundings * float(precision.tiny)}
-            if not np.allclose(first[name], second[name], equal_nan=True, **bounds):
+            differ = first[name] != second[name]
+            if differ.any() and not np.allclose(first[name][differ], second[name][differ], equal_nan=True, **bounds):
                 return False
         return True
 

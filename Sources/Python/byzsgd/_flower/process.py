@@ -15,7 +15,6 @@ import pickle
 import signal
 from collections.abc import Callable
 from dataclasses import dataclass
-from multiprocessing.connection import Connection
 from typing import Any, NoReturn
 
 from flwr.app import Context, Error, Message, RecordDict
@@ -82,9 +81,29 @@ class PlainPickler(pickle.Pickler):
         return next(((kind, (kind(value),)) for kind in (int, float) if isinstance(value, kind)), NotImplemented)
 
 
-def send(connection: Connection, value: object) -> None:
-    PlainPickler(file := io.BytesIO()).dump(value)
-    connection.send_bytes(file.getvalue())
+class Mailbox:
+    """Passes one value at a time to the other process, in a memory file. A pipe would copy a model several times.
+
+    Attributes:
+        sender: The end of the pipe that announces a value. Only the sending process keeps it open.
+        receiver: The other end.
+    """
+
+    def __init__(self) -> None:
+        self.receiver, self.sender = multiprocessing.Pipe(duplex=False)
+        self._memory = os.memfd_create("message")
+
+    def send(self, value: object) -> None:
+        with open(self._memory, "wb", closefd=False) as file:
+            file.seek(0)
+            PlainPickler(file).dump(value)
+        self.sender.send_bytes(b"")
+
+    def receive(self) -> Any:
+        self.receiver.recv_bytes()
+        with open(self._memory, "rb", closefd=False) as file:
+            file.seek(0)
+            return pickle.load(file)
 
 
 class ClientProcess:
@@ -96,21 +115,24 @@ class ClientProcess:
     """
 
     def __init__(self, run_client: Callable[[Service], None], key: object) -> None:
-        self._connection, far = multiprocessing.Pipe()
+        self._calls = Mailbox()
+        self._answers = Mailbox()
         self._is_used = False
         # The collector would write to all objects, and so copy the shared memory.
         gc.freeze()
         self.pid = os.fork()
         if self.pid == 0:
             ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-            self._connection.close()
+            self._calls.sender.close()
+            self._answers.receiver.close()
             Bridge.open().node.socket.close()
             # A process of a DataLoader must not keep the connection open after the client has died.
-            os.register_at_fork(after_in_child=far.close)
-            Service(far, ClientGenerators(key)).run(run_client)
+            os.register_at_fork(after_in_child=self._answers.sender.close)
+            Service(self._calls, self._answers, ClientGenerators(key)).run(run_client)
             # Python then exits as usual, which flushes the app's files.
             raise NodeGone
-        far.close()
+        self._calls.receiver.close()
+        self._answers.sender.close()
 
     def call(self, call: Call) -> Answer:
         """Raises a `ClientError` if the app's code fails."""
@@ -125,8 +147,8 @@ class ClientProcess:
 
     def _exchange(self, call: Call | None) -> Any:
         try:
-            send(self._connection, call)
-            answer, new_warnings = self._connection.recv()
+            self._calls.send(call)
+            answer, new_warnings = self._answers.receive()
         except (EOFError, OSError):
             self._follow_death()
         for warning in new_warnings:
@@ -149,8 +171,9 @@ class ClientProcess:
 class Service:
     """The client's end of the connection."""
 
-    def __init__(self, connection: Connection, generators: ClientGenerators) -> None:
-        self._connection = connection
+    def __init__(self, calls: Mailbox, answers: Mailbox, generators: ClientGenerators) -> None:
+        self._calls = calls
+        self._answers = answers
         self._generators = generators
         # What is to be answered; None once the server has ended.
         self._call: Call | None = None
@@ -201,12 +224,12 @@ class Service:
     def _receive(self) -> None:
         self._call = None
         try:
-            self._call = self._connection.recv()
+            self._call = self._calls.receive()
         except (EOFError, OSError):
             os._exit(0)
 
     def _send(self, answer: Answer | Failure | None) -> None:
-        send(self._connection, (answer, warnings))
+        self._answers.send((answer, warnings))
         warnings.clear()
 
 

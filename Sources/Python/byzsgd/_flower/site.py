@@ -227,8 +227,8 @@ class Site:
 
 
 def compare_initial(own: Arrays, of_servers: Arrays) -> None:
-    # The links may round to 8 bits.
-    if not all(np.allclose(own[name], of_servers[name], rtol=0.01, atol=1e-6) for name in own):
+    different = (name for name in own if not np.array_equal(own[name], of_servers[name]))
+    if not all(np.allclose(own[name], of_servers[name], rtol=0.01, atol=1e-6) for name in different):
         warn(
             "the app draws another initial model at each start, so servers may begin with different ones: give its "
             "generator a seed, as in np.random.default_rng(0) or keras.utils.set_random_seed(0)"
