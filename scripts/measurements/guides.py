@@ -56,14 +56,14 @@ def language_precision():
 
 
 def slow_links():
-    """`int8` and local steps on links of 20 Mbit/s"""
+    """`int2` and local steps on links of 20 Mbit/s"""
     plain = MNIST[:1] + fields("simulation.mbit_per_s=20")
-    rounded = plain + fields("training.precision=int8")
+    rounded = plain + fields("training.precision=int2")
     rates = fields("training.learning_rate=0.4", "training.local_learning_rate=0.2")
     jobs = {
         "neither (only the command's first line)": plain,
-        "`int8` (its first two lines)": rounded,
-        "`int8` and local steps (the whole command)": rounded
+        "`int2` (its first two lines)": rounded,
+        "`int2` and local steps (the whole command)": rounded
         + fields("training.local_steps=10", "training.steps=100")
         + rates,
     }

@@ -18,6 +18,7 @@ from pathlib import Path
 
 import guides
 import images
+import interfaces
 import inversion
 import pages
 import papers
@@ -30,7 +31,7 @@ import worst_cases
 import wrong_sites
 
 # A table is a function that yields its header, and then its rows.
-MODULES = price, worst_cases, images, precision, performance, peers, inversion, papers, guides, wrong_sites
+MODULES = price, worst_cases, images, precision, performance, interfaces, peers, inversion, papers, guides, wrong_sites
 TABLES = {table.__name__.replace("_", "-"): table for module in MODULES for table in module.TABLES}
 PROGRAM_FILES = "Sources", "Package.swift"
 

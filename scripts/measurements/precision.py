@@ -6,7 +6,9 @@ from statistics import median
 from runs import (
     BALANCED,
     MNIST,
+    ONE_SERVER,
     PROGRAM,
+    SEEDS,
     accuracy,
     attacking,
     dirichlet,
@@ -14,12 +16,13 @@ from runs import (
     in_parallel,
     megabytes_per_step,
     output,
+    own,
     percent,
     simulate,
     work,
 )
 
-PRECISIONS = "float32", "int8", "int4"
+PRECISIONS = "float32", "int8", "int4", "int2"
 COLUMNS = [f"`{precision}`" for precision in PRECISIONS]
 SKEWED = MNIST + dirichlet(0.3) + BALANCED
 
@@ -51,16 +54,25 @@ def traffic():
 
 
 def precision_accuracy():
-    """the accuracy in each precision"""
-    jobs = {
-        "IID": MNIST,
-        "IID, `false-votes`": MNIST + attacking("lock-out + false-votes", "split-growth + false-votes"),
-        "Dirichlet 0.3": SKEWED,
-        "Dirichlet 0.3, `resonant-growth`": SKEWED + attacking("resonant-growth"),
-    }
+    """the accuracy of the README's rows in each precision"""
+    rows = [
+        ("IID", MNIST, "lock-out"),
+        ("label skew", MNIST + dirichlet(0.3), "lock-out"),
+        ("strong label skew", MNIST + dirichlet(0.1), "false-shares"),
+    ]
     yield "accuracy", *COLUMNS
-    for name, job in jobs.items():
-        yield name, *accuracies(variants(job))
+    for name, job, attack in rows:
+        yield name, *accuracies(variants(job), SEEDS)
+        yield f"{name}, `{attack}`", *accuracies(variants(job + attacking(attack)), SEEDS)
+
+
+def precision_scales():
+    """the accuracy of models whose gradients differ much in scale, with Adam at the servers"""
+    yield "accuracy", *COLUMNS
+    for name, kind, rate in ("an embedding of 200,000 rows", "embedding", 0.1), ("one unscaled input", "wide", 0.001):
+        adam = "{form: adam, at: server, tau: 1.0e-8}"
+        training = f"training={{steps: 150, batch: 256, learning_rate: {rate}, momentum: {adam}, evaluate_every: 150}}"
+        yield name, *accuracies(variants(own("scales", arguments=[kind]) + ONE_SERVER + fields(training)), SEEDS)
 
 
 def precision_attacks():
@@ -102,4 +114,4 @@ def precision_cost():
     yield "a server's memory for vectors", *ratios("MB", vectors)
 
 
-TABLES = traffic, precision_accuracy, precision_attacks, precision_cost
+TABLES = traffic, precision_accuracy, precision_scales, precision_attacks, precision_cost

@@ -70,16 +70,9 @@ extension Topology {
     spelled(["byzsgd topology 4"] + Self.fields.digestLines(of: self)).map { "\($0)\n" }.joined()
   }
 
-  /// `lines` as the digest and the terms have them.
+  /// `lines` as the digest and the terms have them. Without escapes, a proposer could add lines, such as keys, by the
+  /// name of a tensor.
   func spelled(_ lines: [String]) -> [String] {
     EarlierReleases.withoutImplied(hasFirstFormat ? lines : lines.map(\.asOneLine))
-  }
-}
-
-extension String {
-  /// With escapes for line breaks. A proposer could otherwise add lines, such as keys, by the name of a tensor.
-  fileprivate var asOneLine: String {
-    let escapes: [Unicode.Scalar: String] = ["\n": #"\n"#, "\r": #"\r"#, "\\": #"\\"#]
-    return unicodeScalars.map { escapes[$0] ?? String($0) }.joined()
   }
 }

@@ -240,11 +240,12 @@ extension Topology {
     }
   }
 
-  /// The other protocols and `fedavg` promise the numbers of their papers and of Flower, and a model of small tensors
-  /// has nothing to round.
+  /// The other protocols promise the numbers of their papers, and plain averages those of Flower, which include arrays
+  /// that must not be rounded, such as variances. A model of small tensors has nothing to round.
   private var defaultPrecision: Precision {
+    let isLikeFlower = rule.isWeighted || (model.hasOwnRounds && rule.name == Average().name)
     let hasLargeTensor = model.trainedTensors.contains { $0.count >= Precision.minRoundedElements }
-    return protocolKind == .agreed && !rule.isWeighted && hasLargeTensor ? .int8 : .float32
+    return protocolKind == .agreed && !isLikeFlower && hasLargeTensor ? .int8 : .float32
   }
 
   /// The same run with these addresses.

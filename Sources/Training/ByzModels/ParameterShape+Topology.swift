@@ -2,6 +2,11 @@ import ByzNumerics
 import ByzSchema
 import ByzText
 
+extension ParameterShape {
+  /// Such as `[10, 784]`. The description of an array looks the same, but is slow.
+  package var shapeText: String { "[\(shape.map { String($0) }.joined(separator: ", "))]" }
+}
+
 extension [ParameterShape] {
   /// More elements than fit into any host's memory.
   package static let maxElements = 1e11
@@ -36,7 +41,8 @@ extension Form<[ParameterShape]> {
   package static var tensors: Form {
     let lengths = Form<[Int]>.list(of: .integer(in: 1...Int(Int32.max)), "a length")
     return Form(
-      .mapping(from: ".*", to: lengths.schema), yaml: { $0.map { "\($0.name.yamlScalar): \($0.shape)" }.yamlMapping },
+      .mapping(from: ".*", to: lengths.schema),
+      yaml: { $0.map { "\($0.name.yamlScalar): \($0.shapeText)" }.yamlMapping },
       read: { field in
         field.entries(wanted: "shapes by name, such as {weight: [10, 784]}").map {
           ParameterShape($0.key, lengths.read(field.member($0)) ?? [], fanIn: 1)

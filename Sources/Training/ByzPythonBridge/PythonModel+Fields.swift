@@ -170,7 +170,7 @@ extension PythonDescription {
         ["model python loss \(description.loss) statistics \(description.statistics)"]
       },
     .init("tensors", \.trained, .tensors, scope: .shared, "The trained tensors: shapes by name." + written)
-      .inDigest { description, _ in description.tensors.map { "tensor \($0.name) \($0.shape)" } },
+      .inDigest { description, _ in description.tensors.map { "tensor \($0.name) \($0.shapeText)" } },
     .init(
       "statistics", \.measured, .tensors, scope: .shared,
       "Tensors that are measured and not trained, such as running means: shapes by name." + written

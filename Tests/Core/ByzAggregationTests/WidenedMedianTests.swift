@@ -15,6 +15,11 @@ import Testing
     ] as [([Float], Int, Float)])
   func examples(values: [Float], f: Int, expected: Float) { #expect(result(of: values, f: f) == expected) }
 
+  @Test func equalModelsAreTheirOwnMedian() {
+    let model = Vector([1, -0.0])
+    #expect(widenedMedian(of: [Vector([9, 9]), model, Vector([1, -0.0]), model, model], tolerating: 1) === model)
+  }
+
   /// Honest servers have the value 0 or 1, and each Byzantine one sends a receiver a low value, a high one, or none.
   @Test(arguments: 1...4, 0...4) func resultsAreCloserThanTheHonestInputs(f: Int, spare: Int) {
     let honestCount = 2 * f + 2 + spare

@@ -41,7 +41,7 @@ import Testing
 
   /// Returns the server's reply to the worker's momentum.
   private mutating func takeStep() -> [Message] {
-    let gradient = Event.gradient(step: step, draw: 0, Vector([127, 2.4, 1.001]), loss: 0)
+    let gradient = Event.gradient(step: step, draw: 0, Vector([124, 8.01, 1.001]), loss: 0)
     step += 1
     let momentums = sent(worker.handle(gradient, at: .seconds(step)))
     return sent(momentums.flatMap { server.handle(.received($0, from: .worker(0)), at: .seconds(step)) })
@@ -57,7 +57,8 @@ import Testing
     let reply = takeStep()
     let actions = deliver(isHashFirst ? reply.reversed() : reply)
     #expect(reply.map(\.traits.name) == ["increment", "hash"])
-    #expect(server.model == Vector([0.001 - 127, 0.001 - 2, 1.001]))
+    // The scale is 1, and the integers are 127 and 64.
+    #expect(server.model == Vector([0.001 - 16129 * 16129 / 0x1p21, 0.001 - 8, 1.001]))
     #expect(models(in: actions) == [server.model])
     #expect(sent(actions) == [])
   }
@@ -68,6 +69,14 @@ import Testing
     #expect(models(in: actions) == [])
     #expect(sent(actions) == [.request(.model, step: 1)])
     #expect(actions.contains { if case .reject(.server(0), .wrongIncrements) = $0 { true } else { false } })
+  }
+
+  @Test mutating func theFinalModelIsAnIncrement() {
+    run(until: 98)
+    let reply = takeStep()
+    #expect(reply.map(\.traits.name) == ["increment", "hash"])
+    let final = deliver(reply).compactMap { if case .notify(.finalModel(let model, _)) = $0 { model } else { nil } }
+    #expect(final == [server.model])
   }
 
   @Test mutating func aLateWorkerGetsWhatIsSmaller() {
@@ -137,7 +146,7 @@ import Testing
     return (0..<Self.dimension).map { _ in generator.normal() }
   }
 
-  @Test(arguments: [Precision.int8, .int4]) func onlyLargeTensorsAreRounded(precision: Precision) {
+  @Test(arguments: [Precision.int8, .int4, .int2]) func onlyLargeTensorsAreRounded(precision: Precision) {
     let momentum = Vector(numbers(seed: 1))
     let sent = configuration(precision).encoding(momentum, weight: 1, at: 0).decoded
     #expect(sent.part(0..<4) == momentum.part(0..<4))
@@ -145,7 +154,7 @@ import Testing
     #expect(sent.suffix(1023) == momentum.suffix(1023))
   }
 
-  @Test(arguments: [Precision.int8, .int4]) func anUnchangedTensorKeepsItsBits(precision: Precision) {
+  @Test(arguments: [Precision.int8, .int4, .int2]) func anUnchangedTensorKeepsItsBits(precision: Precision) {
     let configuration = configuration(precision)
     var change = numbers(seed: 1)
     change.replaceSubrange(Self.frozen, with: Self.frozen.map { _ in 0 })

@@ -339,6 +339,7 @@ extension Transcript {
     case .vector(let kind, let step, let vector): "\(kind) \(step) \(vector)"
     case .forwarded(let kind, let step, let vector, let server): "\(kind) \(step) \(vector) of \(server)"
     case .increment(let step, let increment): "increment \(step) \(increment)"
+    case .incrementRequest(let step, let base) where base == step: "request hash \(step)"
     case .incrementRequest(let step, let base): "request increments \(base) to \(step)"
     case .request(let kind, let step): "request \(kind) \(step)"
     case .hash(let kind, let step, let hash): "\(kind == .model ? "hash" : "gatherModelHash") \(step) \(hash)"

@@ -78,7 +78,7 @@ import Testing
   @Test(arguments: ["0", "1"]) func withheldModelsKeepNoWorkerOut(falseShare: String) throws {
     let outcome = try Self.run(
       workers: "none", server: "withheld-models:share=\(falseShare)", agreeing: true, "model.dimension=3000",
-      "simulation.mbit_per_s=2")
+      "simulation.mbit_per_s=2", "training.precision=float32")
     #expect(outcome.incompleteSteps == 0)
     #expect(outcome.violations.isEmpty)
   }
@@ -87,7 +87,7 @@ import Testing
   @Test func theFinalModelsAreEqualAlthoughOneServerDiffered() throws {
     let outcome = try Self.run(
       workers: "shut-out", server: "random + partial", agreeing: true, "training.steps=20", "model.dimension=5000",
-      "simulation.mbit_per_s=0.2")
+      "simulation.mbit_per_s=0.2", "training.precision=float32")
     #expect(outcome.unequalSteps.count > 5)
     #expect(!outcome.unequalSteps.contains(20))
   }

@@ -34,7 +34,7 @@ import Testing
     "training.batch": ["8"],
     "training.local_steps": ["2"],
     "training.local_learning_rate": ["0.1", "training.local_steps=2"],
-    "training.precision": ["int8", "model.dimension=1024"],
+    "training.precision": ["float32", "model.dimension=1024"],
     "training.learning_rate": ["0.1"],
     "training.warmup_steps": ["5"],
     "training.cooldown_steps": ["5"],

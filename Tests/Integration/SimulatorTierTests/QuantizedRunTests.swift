@@ -6,7 +6,7 @@ import Testing
 @testable import ByzSimulation
 @testable import ByzSwarm
 
-/// The bytes of runs with `int8` and `int4`. The invariants check that workers have the servers' bits.
+/// The bytes of runs with `int8`, `int4` and `int2`. The invariants check that workers have the servers' bits.
 @Suite(.slow) struct QuantizedRunTests {
   private static let steps = 50
 
@@ -34,6 +34,7 @@ import Testing
   @Test func aStepHas49QuantizedVectors() throws {
     #expect(try traffic(.int8) == 49 * 130 / 512)
     #expect(try traffic(.int4) == 49 * 66 / 512)
+    #expect(try traffic(.int2) == 49 * 34 / 512)
   }
 
   @Test(arguments: [1, 3]) func serversThatDoNotVoteSendIncrements(count: Int) throws {

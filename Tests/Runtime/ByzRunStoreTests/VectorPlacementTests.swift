@@ -45,6 +45,7 @@ import Testing
   @Test func hostileVectorsStayInMemoryWhereTheyFit() throws {
     let text = """
       model: {python: a.py, tensors: {w: [1000000]}}
+      training: {precision: float32}
       security: none
       servers: {byzantine: 0, nodes: [{id: server-0, address: "tcp://alpha:7000"}]}
       workers: {count: 7, byzantine: 2}

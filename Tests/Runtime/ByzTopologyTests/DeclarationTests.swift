@@ -31,9 +31,10 @@ import Testing
   /// A value that a field can have besides its default.
   private func otherValue(_ schema: JSONValue) throws -> String {
     if case .list(let parts)? = schema["anyOf"] { return try otherValue(parts[0]) }
-    // The default of `balance` depends on other fields, so the schema does not have it.
+    // The defaults of `balance` and `precision` depend on other fields, so the schema does not have them.
+    let defaults = [schema["default"], .text("adjusted"), .text("float32")]
     if case .list(let choices)? = schema["enum"],
-      case .text(let name)? = choices.first(where: { $0 != schema["default"] && $0 != .text("adjusted") })
+      case .text(let name)? = choices.first(where: { !defaults.contains($0) })
     {
       return name
     }

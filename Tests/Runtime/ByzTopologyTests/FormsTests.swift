@@ -34,9 +34,31 @@ import Testing
     #expect(topology.warnings == [])
   }
 
+  @Test(arguments: [
+    ([], Precision.int8), (["protocol=paper"], .float32), (["model.dimension=1023"], .float32),
+    (["workers.byzantine=0", "training.aggregation=fedavg"], .float32), (["training.aggregation=average"], .int8),
+    (["training.precision=float32"], .float32), (["format=4"], .float32),
+    (["model={python: a.py, tensors: {a: [1000], b: [1000]}}"], .float32),
+    (["model={python: a.py, tensors: {a: [32, 32]}}"], .int8),
+    (["model={flower: app, tensors: {a: [32, 32]}}"], .int8),
+    (["model={flower: app, tensors: {a: [32, 32]}}", "training.aggregation=average"], .float32),
+  ])
+  func theDefaultPrecision(fields: [String], precision: Precision) throws {
+    let text = """
+      model: {analytic: quadratic, dimension: 1024}
+      training: {steps: 9}
+      servers: {count: 5, byzantine: 1}
+      workers: {count: 4, byzantine: 1}
+      """
+    let topology = try Examples.read(text, set: fields)
+    #expect(topology.training.precision == precision)
+    #expect(try Examples.read(topology.yaml).training.precision == precision)
+  }
+
   @Test func defaults() throws {
     let topology = try Examples.read(
-      Examples.smallest, set: ["training.cooldown_steps=0", "training.evaluate_every=50"])
+      Examples.smallest,
+      set: ["training.cooldown_steps=0", "training.evaluate_every=50", "training.precision=float32"])
     #expect(topology.name == "mnist", "the name of the file")
     #expect(topology.seed == 1)
     #expect(

@@ -16,15 +16,16 @@ import Testing
     return plain.placing(Dictionary(uniqueKeysWithValues: sites), security: plain.security)
   }
 
-  @Test(arguments: ["abcd", "abcde", "abcdefg"]) func eachSiteSendsItsOwnWorkerAndFOthers(sites: String) throws {
+  @Test(arguments: ["abcd", "abcde", "abcdefg"]) func eachSiteSendsItsOwnWorkerAndStandsInForF(sites: String) throws {
     let configuration = try topology(servers: sites, workers: sites).protocolConfiguration
     let quorums = configuration.quorums
     for step in 0..<2 * sites.count {
       let senders = quorums.workerIDs.map { worker in
-        quorums.serverIDs.filter { configuration.delivery(from: $0, to: worker, at: step) == .model }
+        quorums.serverIDs.filter { configuration.hasTurn($0, for: worker, at: step) }
       }
       for (index, own) in senders.enumerated() {
-        #expect(own.contains(.server(index)))
+        let unasked = own.filter { configuration.delivery(from: $0, to: .worker(index), at: step) == .model }
+        #expect(unasked == [.server(index)])
         #expect(own.count == quorums.servers.byzantine + 1)
         #expect(senders.count { $0.contains(.server(index)) } == quorums.servers.byzantine + 1)
       }

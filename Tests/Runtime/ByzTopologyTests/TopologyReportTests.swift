@@ -11,7 +11,7 @@ import Testing
       Examples.analytic.replacing("{analytic: quadratic}", with: "{analytic: quadratic, dimension: 100000000}"),
       set: ["training.steps=1000000000"])
     #expect(TopologyReport(largest, file: "t.yaml").text.contains("all 1000000000 steps: "))
-    #expect(report.contains("all 500 steps: 7.84 GB"), "\(report)")
+    #expect(report.contains("all 500 steps: 7.83 GB"), "\(report)")
     #expect(report.contains(/of a server +898 kB +2.24 MB +1.25 s +0.25 s/), "\(report)")
   }
 
@@ -30,11 +30,11 @@ import Testing
     #expect("\(error as Any)".contains("sends only float32"))
   }
 
-  /// Each host sends three momentums of 318 kB, and its model to one worker of another host.
+  /// Each host sends three momentums of 84 kB, and no model.
   @Test func theNodesOfAHostShareItsLink() throws {
     let text = try TopologyTemplate(hosts: ["a", "b", "c", "d"], workers: 4).yaml(file: "t.yaml")
     let report = TopologyReport(try TopologyDraft(yaml: text, file: "t.yaml").topology, file: "t.yaml").text
-    #expect(report.contains(/a, b, c, d +1.28 MB +1.28 MB +0.51 s/), "\(report)")
+    #expect(report.contains(/a, b, c, d +260 kB +260 kB +0.1 s/), "\(report)")
   }
 
   @Test func whichHostsMayFail() throws {

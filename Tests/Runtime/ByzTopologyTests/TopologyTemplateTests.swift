@@ -62,7 +62,7 @@ import Testing
       Examples.documented,
       set: [
         "faults={}", "training.gather_every=null", "training.evaluate_every=null", "training.aggregation=guarded-mda",
-        "quorum.start_grace_ms=600000",
+        "quorum.start_grace_ms=600000", "training.precision=null",
       ])
     #expect(topology.digest == documented.digest && topology.settings == documented.settings)
     #expect(

@@ -34,7 +34,8 @@ struct QuantizedVectorTests {
   }
 
   @Test func aBlockIsAScaleAndIntegers() throws {
-    #expect(try decode(block(scale: 0x4000))?.elements == [2, 4, 6, 8, 10, -2])
+    // The scale is 2^22.
+    #expect(try decode(block(scale: 0x4A80))?.elements == [2, 32, 162, 512, 1250, -2])
   }
 
   /// Machines count and drop what is not finite.

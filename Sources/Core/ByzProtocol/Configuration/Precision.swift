@@ -110,6 +110,7 @@ extension FieldDeclaration<TrainingParameters> {
       "The number format of momentums, and of the changes by which servers update their models. `int8` sends about a "
         + "quarter of the bytes of `float32`, `int4` an eighth, and `int2` a fifteenth. These three need the protocol "
         + "`agreed`, and round no tensor with fewer than \(Precision.minRoundedElements) numbers. Default: `int8`, but "
-        + "`float32` with another protocol, with the rule `fedavg`, or if the model has only such small tensors.")
+        + "`float32` with another protocol, with the rule `fedavg`, for a Flower app with `average`, or if the model "
+        + "has only such small tensors.")
   }
 }

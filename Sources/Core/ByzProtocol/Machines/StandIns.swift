@@ -1,14 +1,12 @@
 /// When a worker asks other servers than its home server for the model (`ModelDelivery`).
 ///
 /// The *stand-ins* of a step are the f_ps other servers that have a turn, so that they and the home server include an
-/// honest one. Once a quorum has sent hashes, the worker waits a twelfth of a step for its home server, and then asks
-/// them. It goes on asking them in advance, until the home server has been in time for eight steps.
+/// honest one. Once a quorum has sent hashes, the worker waits a little for its home server, and then asks them. It goes
+/// on asking them in advance, until the home server has been in time for eight steps.
 ///
 /// So a home server that is dead or slow costs one wait. A hostile one can cause a wait in each step, or a wait and a
-/// round trip in every ninth.
+/// round trip in every ninth. Servers allow for both, so it cannot push the worker out of a step.
 struct StandIns {
-  /// The share of a step's time for which a worker waits for its home server.
-  static let patience = 1.0 / 12
   private static let probationSteps = 8
 
   /// Nil if the worker's site has no server.
@@ -44,8 +42,13 @@ struct StandIns {
 
   mutating func endWait(of step: Int) { if wait.step == step { wait.isOver = true } }
 
-  /// Records that the home server has not sent the right model of `step` in time. At first, it may just be starting.
-  mutating func noteFailure(at step: Int) {
-    if home != nil { lastStep = step == 0 ? 0 : step + Self.probationSteps }
+  /// Records that the home server has not sent the right model of `step` in time.
+  mutating func noteFailure(at step: Int) { if home != nil { lastStep = step + Self.probationSteps } }
+}
+
+extension ProtocolConfiguration {
+  /// How long a worker waits for its home server after a step that took `time`: a twelfth of that, from 1 ms to Delta.
+  func homeWaitMilliseconds(afterStepOf time: Duration) -> Int {
+    max(1, min((time / 12).wholeMilliseconds, agreementDeltaMilliseconds))
   }
 }

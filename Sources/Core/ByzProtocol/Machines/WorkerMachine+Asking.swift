@@ -16,8 +16,17 @@ extension WorkerMachine {
       isSender($0) || (step == 0 ? models.inbox.isRequested(from: $0) : hasAnswered($0, at: step))
     }
     let others = peers.filter { !senders.contains($0) && !hasAnswered($0, at: step) }
-    let forHashes = others.isEmpty ? [] : [Action.send(.incrementRequest(step: step, base: step), to: others)]
-    return chains.request(step, from: senders) + forHashes
+    return chains.request(step, from: senders) + askForHash(of: step, others)
+  }
+
+  /// Requests the model of step 1 or its hash, as the worker's first momentum would.
+  func askAhead(_ peers: [NodeID]) -> [Action] {
+    let senders = peers.filter { configuration.delivery(from: $0, to: id, at: 1) == .model }
+    return chains.request(1, from: senders) + askForHash(of: 1, peers.filter { !senders.contains($0) })
+  }
+
+  private func askForHash(of step: Int, _ peers: [NodeID]) -> [Action] {
+    peers.isEmpty ? [] : [.send(.incrementRequest(step: step, base: step), to: peers)]
   }
 
   /// Asks the servers for which the worker's momentum was no request, or only one for a hash.
@@ -42,7 +51,7 @@ extension WorkerMachine {
   private mutating func awaitHomeServer() -> [Action]? {
     // At the start, the worker waits for all servers anyway.
     if models.wanted == 0 { return wait.runGrace() }
-    let patience = waitPolicy.milliseconds(forShareOfStep: StandIns.patience, at: now)
+    let patience = configuration.homeWaitMilliseconds(afterStepOf: now - computingSince)
     return standIns.awaitHome(at: models.wanted, forMilliseconds: patience)
   }
 
@@ -73,10 +82,11 @@ extension WorkerMachine {
       || standIns.asked(at: models.wanted).contains(server)
   }
 
-  /// Whether `server` should send the wanted model or its increment, and only its hash has arrived.
+  /// Whether only the hash of `server` has arrived, and its increment or a model that it was asked for should follow.
   private func awaitsModel(of server: NodeID) -> Bool {
     let step = models.wanted
-    return models.inbox.isUnresolved(step, by: server) && isSender(server)
-      && !chains.hasIncrement(before: step, from: server)
+    guard models.inbox.isUnresolved(step, by: server) else { return false }
+    guard configuration.isQuantized else { return standIns.asked(at: step).contains(server) }
+    return isSender(server) && !chains.hasIncrement(before: step, from: server)
   }
 }

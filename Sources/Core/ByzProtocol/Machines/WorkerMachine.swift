@@ -318,7 +318,7 @@ extension WorkerMachine {
     // By withholding its first model, a server could keep this worker waiting until the other servers have moved on
     // without it. So also request the models of step 1: a quorum of them ends the wait.
     let asksAhead = models.wanted == 0 && !timers.isEmpty && configuration.agreesOnInputs
-    return asksAhead ? timers + chains.request(1, from: senders) : timers
+    return asksAhead ? timers + askAhead(senders) : timers
   }
 
   /// Waits up to Delta for a newer quorum if an honest server is past the wanted step. That step's inputs are most

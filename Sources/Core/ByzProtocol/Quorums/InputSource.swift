@@ -179,7 +179,11 @@ struct InputSource {
     share.start -= interruptedTime
     var length = Duration.milliseconds(share.milliseconds(at: time))
     // Timers count whole milliseconds, so add half of one to round the round-trip time.
-    if isStep, let distance = agreement?.roundTripAllowance { length += distance + .microseconds(500) }
+    if isStep, let distance = agreement?.roundTripAllowance {
+      length += distance + .microseconds(500)
+      // A worker may have waited for its home server, and then asked the farthest one.
+      if let homeWait = waitPolicy.homeWait { length += homeWait + distance }
+    }
     let allowed = share.taken(at: time) + length
     if agreement?.hasDispute == true {
       // A server can fetch some vectors in the time that this quorum has taken.

@@ -155,9 +155,11 @@ struct WaitPolicy {
     stepTimes.median.map { time - began >= $0 + $0 } ?? true
   }
 
-  /// This `share` of the usual step, or of the current one if that is longer already; at least 1.
-  func milliseconds(forShareOfStep share: Double, at time: Duration) -> Int {
-    max(1, (max(stepTimes.median ?? .zero, time - began) * share).wholeMilliseconds)
+  /// How long a server allows for a worker's wait for its home server. The worker may have measured a slightly longer
+  /// step. Nil if no worker has one.
+  var homeWait: Duration? {
+    guard !configuration.homeServers.isEmpty else { return nil }
+    return .milliseconds(configuration.homeWaitMilliseconds(afterStepOf: (stepTimes.last ?? .zero) * 1.2))
   }
 
   /// The value for `ReplyThrottle.lateness`; nil if no quotas apply.

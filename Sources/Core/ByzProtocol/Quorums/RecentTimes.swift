@@ -9,6 +9,7 @@ package struct RecentTimes {
   package init() {}
 
   package var count: Int { times.count }
+  var last: Duration? { times.last }
   var shortest: Duration? { times.min() }
 
   package mutating func record(_ time: Duration) {

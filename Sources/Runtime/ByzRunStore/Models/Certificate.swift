@@ -94,9 +94,18 @@ extension RunDirectory {
 
   /// The valid signatures of final models in the directory of `node`.
   package func finalSignatures(of node: NodeID, in topology: Topology) -> [SignedStatement] {
-    let data = read(path(of: .signatures, node), atMost: NodeFile.signatures.limit(in: topology)) ?? Data()
+    finalSignatures(of: [node], in: topology)
+  }
+
+  /// Those in the directories of all `nodes`. Most have the same, which are checked and returned once.
+  func finalSignatures(of nodes: some Sequence<NodeID>, in topology: Topology) -> [SignedStatement] {
+    let limit = NodeFile.signatures.limit(in: topology)
+    let files = nodes.compactMap { read(path(of: .signatures, $0), atMost: limit) }
+    guard !files.isEmpty else { return [] }
     let run = topology.digest
-    return String(decoding: data, as: UTF8.self).split(separator: "\n")
+    var seen: Set<Substring> = []
+    return files.flatMap { String(decoding: $0, as: UTF8.self).split(separator: "\n") }
+      .filter { seen.insert($0).inserted }
       .compactMap { line in
         [UInt8](hexadecimal: line)?.withUnsafeBytes { SignedStatement(at: $0, in: topology.quorums, steps: 1) }
       }
@@ -117,7 +126,7 @@ extension RunDirectory {
   /// Signatures prove their own origin, so those in the directories of all nodes count.
   package func certificate(ofModel hash: Statement.Hash, in topology: Topology) -> Certificate? {
     let nodes = topology.quorums.nodeIDs
-    let signed = nodes.flatMap { finalSignatures(of: $0, in: topology) }
+    let signed = finalSignatures(of: nodes, in: topology)
     let candidates = Set(nodes.map { terms(of: $0, in: topology) }).flatMap { terms in
       Self.certificates(from: signed.filter { $0.statement.hash == hash.bound(to: terms) }, terms, in: topology)
     }
@@ -141,7 +150,7 @@ extension RunDirectory {
   /// Whether the signatures here are a certificate of any model.
   package func hasCertificate(in topology: Topology) -> Bool {
     guard topology.givesCertificate else { return false }
-    let signed = presentNodes.flatMap { finalSignatures(of: $0, in: topology) }
+    let signed = finalSignatures(of: presentNodes, in: topology)
     return Dictionary(grouping: signed, by: \.statement.hash).values.contains { matching in
       Self.certificates(from: matching, nil, in: topology).contains {
         $0.signatures.count >= topology.quorums.certificateSize

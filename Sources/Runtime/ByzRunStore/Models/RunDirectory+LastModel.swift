@@ -75,7 +75,7 @@ extension RunDirectory {
   /// The newest step of which f + 1 servers have a file. For the last step, their records and signatures count, too.
   private func shownStep(by files: ModelFiles, in topology: Topology) -> Int {
     let last = topology.training.steps
-    let signers = Set(presentNodes.flatMap { finalSignatures(of: $0, in: topology) }.map(\.statement.author))
+    let signers = Set(finalSignatures(of: presentNodes, in: topology).map(\.statement.author))
     let finished = topology.quorums.serverIDs.filter { server in
       signers.contains(server) || files[last]?.contains { $0.server == server } == true
         || lastStep(of: server, in: topology) == last

@@ -1,4 +1,5 @@
 import ByzSystem
+import ByzText
 import Foundation
 
 extension Safetensors {

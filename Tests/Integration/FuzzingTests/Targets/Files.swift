@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzText
 import CZlib
 import Foundation
 

@@ -1,68 +1,72 @@
-import ByzSystem
-import ByzText
-
 /// A text that is compared by its bytes, as in Python. `String` takes the two spellings of an accent for the same.
-struct ExactText: Hashable, Comparable, ExpressibleByStringLiteral, CustomStringConvertible {
-  let text: String
+package struct ExactText: Hashable, Comparable, ExpressibleByStringLiteral, CustomStringConvertible, Sendable {
+  package let text: String
 
-  init(_ text: String) { self.text = text }
-  init(stringLiteral text: String) { self.text = text }
+  package init(_ text: String) { self.text = text }
+  package init(stringLiteral text: String) { self.text = text }
 
-  static func == (left: Self, right: Self) -> Bool { left.text.utf8.elementsEqual(right.text.utf8) }
-  static func < (left: Self, right: Self) -> Bool { left.text.utf8.lexicographicallyPrecedes(right.text.utf8) }
+  package static func == (left: Self, right: Self) -> Bool { left.text.utf8.elementsEqual(right.text.utf8) }
+  package static func < (left: Self, right: Self) -> Bool { left.text.utf8.lexicographicallyPrecedes(right.text.utf8) }
   /// The hash of a `String` takes quadratic time for a long row of accents.
-  func hash(into hasher: inout Hasher) { hasher.combine(Array(text.utf8)) }
+  package func hash(into hasher: inout Hasher) {
+    var text = text
+    text.withUTF8 { hasher.combine(bytes: UnsafeRawBufferPointer($0)) }
+  }
 
   /// The lines that are not empty.
-  var lines: [ExactText] {
+  package var lines: [ExactText] {
     text.utf8.split(separator: UInt8(ascii: "\n")).map { ExactText(String(decoding: $0, as: UTF8.self)) }
   }
 
   /// The rest after `prefix`; nil if the text does not begin with it.
-  func after(_ prefix: String) -> ExactText? {
+  package func after(_ prefix: String) -> ExactText? {
     guard text.utf8.starts(with: prefix.utf8) else { return nil }
     return ExactText(String(decoding: text.utf8.dropFirst(prefix.utf8.count), as: UTF8.self))
   }
 
   /// In quotes, and safe for a terminal.
-  var description: String { "'\(text.shown(atMost: 200))'" }
+  package var description: String { "'\(text.shown(atMost: 200))'" }
 }
 
 /// The part of JSON that all parsers read alike: UTF-8, no key twice, and no numbers but small whole ones from 0.
 ///
 /// `JSONDecoder` accepts more, and takes the first of two equal keys, where Python takes the last.
-enum StrictJSON {
+package enum StrictJSON {
   case number(Int)
   case text(ExactText)
   case list([StrictJSON])
   case object([ExactText: StrictJSON])
 
-  /// - Throws: what is wrong, as a sentence without its subject.
-  init(_ bytes: some Sequence<UInt8>) throws(Failure) {
+  package struct Invalid: Error, CustomStringConvertible {
+    /// What is wrong, as a sentence without its subject.
+    package let description: String
+  }
+
+  package init(_ bytes: some Sequence<UInt8>) throws(Invalid) {
     var parser = Parser(bytes: Array(bytes))
     self = try parser.value(depth: 0)
     parser.skipSpace()
     guard parser.next == nil else { throw parser.invalid }
   }
 
-  var number: Int? { if case .number(let number) = self { number } else { nil } }
-  var text: ExactText? { if case .text(let text) = self { text } else { nil } }
-  var members: [ExactText: StrictJSON]? { if case .object(let members) = self { members } else { nil } }
+  package var number: Int? { if case .number(let number) = self { number } else { nil } }
+  package var text: ExactText? { if case .text(let text) = self { text } else { nil } }
+  package var members: [ExactText: StrictJSON]? { if case .object(let members) = self { members } else { nil } }
 
   /// Nil unless this is a list, and `read` accepts all of its items.
-  func items<Item>(_ read: (StrictJSON) -> Item?) -> [Item]? {
+  package func items<Item>(_ read: (StrictJSON) -> Item?) -> [Item]? {
     guard case .list(let items) = self else { return nil }
     let accepted = items.compactMap(read)
     return accepted.count == items.count ? accepted : nil
   }
 
-  static func texts(_ texts: [String]) -> StrictJSON { .list(texts.map { .text(ExactText($0)) }) }
+  package static func texts(_ texts: [String]) -> StrictJSON { .list(texts.map { .text(ExactText($0)) }) }
 
   /// The value as JSON. Hashes of models depend on this spelling.
-  var written: String {
+  package var written: String {
     switch self {
     case .number(let number): return "\(number)"
-    case .text(let text): return "\"\(text.text.unicodeScalars.map(Self.escaped).joined())\""
+    case .text(let text): return "\"\(text.text.escaping(Self.escape(of:)))\""
     case .list(let items): return "[\(items.map(\.written).joined(separator: ","))]"
     case .object(let members):
       let pairs = members.sorted { $0.key < $1.key }.map { "\(Self.text($0.key).written):\($0.value.written)" }
@@ -70,9 +74,9 @@ enum StrictJSON {
     }
   }
 
-  private static func escaped(_ scalar: Unicode.Scalar) -> String {
+  private static func escape(of scalar: Unicode.Scalar) -> String? {
     if scalar < " " { return "\\u00\([UInt8(scalar.value)].hexadecimal)" }
-    return scalar == "\"" || scalar == "\\" ? "\\\(scalar)" : "\(scalar)"
+    return scalar == "\"" || scalar == "\\" ? "\\\(scalar)" : nil
   }
 }
 
@@ -88,7 +92,7 @@ private struct Parser {
 
   /// The next byte, as a character of Latin-1.
   var next: Unicode.Scalar? { position < bytes.count ? Unicode.Scalar(bytes[position]) : nil }
-  var invalid: Failure { Failure(description: "is invalid at byte \(position)") }
+  var invalid: StrictJSON.Invalid { StrictJSON.Invalid(description: "is invalid at byte \(position)") }
 
   mutating func skipSpace() {
     while next == " " || next == "\n" || next == "\r" || next == "\t" { position += 1 }
@@ -101,7 +105,7 @@ private struct Parser {
     return true
   }
 
-  mutating func value(depth: Int) throws(Failure) -> StrictJSON {
+  mutating func value(depth: Int) throws(StrictJSON.Invalid) -> StrictJSON {
     guard depth < Self.maxDepth else { throw invalid }
     if take("\"") { return .text(try restOfText()) }
     if take("[") {
@@ -117,14 +121,14 @@ private struct Parser {
     while !take("}") {
       guard members.isEmpty || take(","), take("\"") else { throw invalid }
       let key = try restOfText()
-      guard members[key] == nil else { throw Failure(description: "has \(key) twice") }
+      guard members[key] == nil else { throw StrictJSON.Invalid(description: "has \(key) twice") }
       guard take(":") else { throw invalid }
       members[key] = try value(depth: depth + 1)
     }
     return .object(members)
   }
 
-  private mutating func number() throws(Failure) -> Int {
+  private mutating func number() throws(StrictJSON.Invalid) -> Int {
     let start = position
     while let next, next >= "0", next <= "9" { position += 1 }
     let digits = String(decoding: bytes[start..<position], as: UTF8.self)
@@ -132,7 +136,7 @@ private struct Parser {
     return number
   }
 
-  private mutating func restOfText() throws(Failure) -> ExactText {
+  private mutating func restOfText() throws(StrictJSON.Invalid) -> ExactText {
     var content: [UInt8] = []
     while next != "\"" {
       guard let next, next >= " " else { throw invalid }
@@ -149,7 +153,7 @@ private struct Parser {
   }
 
   /// Reads all escapes that follow each other, since one character can take two.
-  private mutating func escapedText() throws(Failure) -> String {
+  private mutating func escapedText() throws(StrictJSON.Invalid) -> String {
     var units: [UInt16] = []
     while next == "\\" {
       position += 1

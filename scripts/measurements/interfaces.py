@@ -1,0 +1,114 @@
+"""The times of commands and Python functions on small and large inputs, in Documentation/measurements/performance.md."""
+
+import json
+import shutil
+import sys
+import time
+from statistics import median
+
+import numpy as np
+from pages import ROOT
+from runs import MODELS, PROGRAM, output, work
+
+# For each input: the model, and the numbers of workers and of steps.
+INPUTS = {
+    "small": ({"python": "tensors.py", "arguments": ["100", "100"]}, 4, 5),
+    "10,000 tensors": ({"python": "tensors.py", "arguments": ["10000", "100"]}, 4, 5),
+    "10 million parameters": ({"analytic": "quadratic", "dimension": 10_000_000, "noise": 0}, 4, 5),
+    "100 workers": ({"analytic": "quadratic", "dimension": 1000}, 100, 20),
+    "3,000 steps": ({"analytic": "quadratic", "dimension": 10}, 4, 3000),
+}
+
+
+def seconds(function, *arguments, runs=1, **options):
+    times = []
+    for _ in range(runs):
+        start = time.perf_counter()
+        function(*arguments, **options)
+        times.append(time.perf_counter() - start)
+    return median(times)
+
+
+def read_all(directory):
+    for path in directory.rglob("*"):
+        if path.is_file():
+            path.read_bytes()
+
+
+def command_seconds(model, workers, steps):
+    directory = work() / "interfaces"
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir()
+    program = [shutil.copy(MODELS / "tensors.py", directory)] if "python" in model else []
+    topology = directory / "run.yaml"
+    topology.write_text(
+        f"model: {json.dumps(model)}\ntraining: {{steps: {steps}}}\nservers: {{count: 4}}\nworkers: {{count: {workers}}}\n"
+    )
+    if program:
+        output(PROGRAM, "describe", topology)
+    run = directory / "run"
+    exported = directory / "model.safetensors"
+    commands = {
+        "check": [topology],
+        "launch": [topology, f"--run-directory={run}", "--quiet"],
+        "simulate": [topology, f"--run-directory={directory / 'simulated'}", "--quiet"],
+        "status": [run],
+        "report": [run, f"--output={directory / 'report.html'}"],
+        "evaluate": [run, *program],
+        "export": [run, exported],
+        "verify": [exported, run / "topology.yaml"],
+    }
+    times = {f"`{name}`": seconds(output, PROGRAM, name, *arguments) for name, arguments in commands.items()}
+    times["reading the run's files once"] = seconds(read_all, run)
+    shutil.rmtree(directory)
+    return times
+
+
+def command_times():
+    """the time of each command that reads a model or a run, on small and large inputs"""
+    columns = [command_seconds(*each) for each in INPUTS.values()]
+    yield "seconds", *INPUTS
+    for name in columns[0]:
+        yield name, *(f"{column[name]:.2f}" for column in columns)
+
+
+def function_times():
+    """`byzsgd.aggregate` beside NumPy, and `byzsgd.load` beside the safetensors library"""
+    sys.path.extend([str(ROOT / "Sources/Python"), str(MODELS)])
+    from safetensors.torch import load_file
+    from tensors import Sum
+
+    import byzsgd
+
+    def numpy_median(models):
+        return [np.median(layers, axis=0) for layers in zip(*models)]
+
+    def load_with_library(module, path):
+        tensors = load_file(path)
+        for name, parameter in module.named_parameters():
+            parameter.detach().copy_(tensors[name])
+
+    yield "model", "`aggregate`, ms", "NumPy, ms", "`load`, ms", "safetensors, ms"
+    directory = work() / "functions"
+    for count, size in (10, 100), (10_000, 100), (10, 1_000_000):
+        random = np.random.default_rng(1)
+        models = [list(random.standard_normal((count, size), np.float32)) for _ in range(7)]
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir()
+        model = json.dumps({"python": shutil.copy(MODELS / "tensors.py", directory), "arguments": [f"{count}", f"{size}"]})
+        topology = directory / "run.yaml"
+        topology.write_text(f"model: {model}\ntraining: {{steps: 1}}\nservers: {{count: 1}}\nworkers: {{count: 1}}\n")
+        path = directory / "model.safetensors"
+        output(PROGRAM, "simulate", topology, f"--run-directory={directory / 'run'}", "--quiet")
+        output(PROGRAM, "export", directory / "run", path)
+        module = Sum(count, size)
+        times = [
+            seconds(byzsgd.aggregate, models, rule="median", runs=3),
+            seconds(numpy_median, models, runs=3),
+            seconds(byzsgd.load, module, path, runs=3),
+            seconds(load_with_library, module, path, runs=3),
+        ]
+        yield f"{count:,} tensors of {size:,}", *(f"{1000 * each:.1f}" for each in times)
+
+
+TABLES = command_times, function_times
