@@ -61,7 +61,7 @@ def slow_links():
     rounded = plain + fields("training.precision=int2")
     rates = fields("training.learning_rate=0.4", "training.local_learning_rate=0.2")
     jobs = {
-        "neither (only the command's first line)": plain,
+        "the default (only the command's first line)": plain,
         "`int2` (its first two lines)": rounded,
         "`int2` and local steps (the whole command)": rounded
         + fields("training.local_steps=10", "training.steps=100")

@@ -1,4 +1,4 @@
-"""The times of commands and Python functions on small and large inputs, in Documentation/measurements/performance.md."""
+"""The times of commands and Python functions, in Documentation/measurements/performance.md."""
 
 import json
 import shutil
@@ -41,9 +41,8 @@ def command_seconds(model, workers, steps):
     directory.mkdir()
     program = [shutil.copy(MODELS / "tensors.py", directory)] if "python" in model else []
     topology = directory / "run.yaml"
-    topology.write_text(
-        f"model: {json.dumps(model)}\ntraining: {{steps: {steps}}}\nservers: {{count: 4}}\nworkers: {{count: {workers}}}\n"
-    )
+    nodes = {"servers": {"count": 4}, "workers": {"count": workers}}
+    topology.write_text(json.dumps({"model": model, "training": {"steps": steps}, **nodes}))
     if program:
         output(PROGRAM, "describe", topology)
     run = directory / "run"
@@ -95,9 +94,10 @@ def function_times():
         models = [list(random.standard_normal((count, size), np.float32)) for _ in range(7)]
         shutil.rmtree(directory, ignore_errors=True)
         directory.mkdir()
-        model = json.dumps({"python": shutil.copy(MODELS / "tensors.py", directory), "arguments": [f"{count}", f"{size}"]})
+        model = {"python": shutil.copy(MODELS / "tensors.py", directory), "arguments": [f"{count}", f"{size}"]}
         topology = directory / "run.yaml"
-        topology.write_text(f"model: {model}\ntraining: {{steps: 1}}\nservers: {{count: 1}}\nworkers: {{count: 1}}\n")
+        nodes = {"servers": {"count": 1}, "workers": {"count": 1}}
+        topology.write_text(json.dumps({"model": model, "training": {"steps": 1}, **nodes}))
         path = directory / "model.safetensors"
         output(PROGRAM, "simulate", topology, f"--run-directory={directory / 'run'}", "--quiet")
         output(PROGRAM, "export", directory / "run", path)

@@ -60,6 +60,12 @@ import Testing
     for (exact, element) in zip(small, rounded.elements.dropFirst()) { #expect(abs(element / exact - 1) < error) }
   }
 
+  @Test func eightBitsAreRoundedOnlyOnce() {
+    let format = Quantization(bits: 8, step: 0, rounding: [0..<300])
+    let rounded = full.quantized(as: format)
+    #expect(rounded.decoded.quantized(as: format) == rounded)
+  }
+
   @Test func eightBitsKeepEverySign() {
     let vector = Vector([1e9, 1e-9, -1e-30, 0, .leastNonzeroMagnitude, -0.0])
     let rounded = vector.quantized(as: Quantization(bits: 8, step: 0, rounding: [0..<6]))

@@ -124,7 +124,7 @@ static void naive_quantize(int bits, uint64_t step, const float *elements, size_
     }
   }
   for (int index = 0; index < 128; index++) largest = fmaxf(largest, fabsf(values[index]));
-  float wanted = bits == 2 ? naive_levels(values, largest, integers) : largest / (bits == 4 ? 7 : 124);
+  float wanted = bits == 2 ? naive_levels(values, largest, integers) : largest / (bits == 4 ? 7 : 124.05f);
   uint16_t code = byz_min_scale;
   while (byz_block_scale(&code) < wanted) code++;
   if (code > byz_max_scale) return;

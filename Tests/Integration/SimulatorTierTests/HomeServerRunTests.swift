@@ -10,8 +10,7 @@ import Testing
 @Suite(.slow) struct HomeServerRunTests {
   private static let steps = 30
 
-  /// The steps of the models and increments that honest servers send to the workers of other sites, by worker.
-  private func crossingModels(_ precision: Precision, faults: [String] = []) throws -> [Int: [Int]] {
+  private func topology(_ precision: Precision, faults: [String]) throws -> Topology {
     let servers = (0..<4).map { "{id: server-\($0), address: 'ipc:///tmp/\($0)', site: site-\($0)}" }
     let workers = (0..<4).map { "{id: worker-\($0), site: site-\($0)}" }
     let text = """
@@ -22,7 +21,12 @@ import Testing
       workers: {nodes: [\(workers.joined(separator: ", "))]}
       simulation: {gradient_ms: 1000}
       """
-    let topology = try Topology(yaml: text, file: "run.yaml", faults: faults)
+    return try Topology(yaml: text, file: "run.yaml", faults: faults)
+  }
+
+  /// The steps of the models and increments that honest servers send to the workers of other sites, by worker.
+  private func crossingModels(_ precision: Precision, faults: [String] = []) throws -> [Int: [Int]] {
+    let topology = try topology(precision, faults: faults)
     var steps: [Int: [Int]] = [:]
     let result = Swarm.run(topology) { event in
       guard case .sent(let message, let receivers) = event.what, message.vector != nil, let step = message.step,
@@ -46,7 +50,19 @@ import Testing
     let steps = try crossingModels(precision, faults: ["server-0=\(fault)"])
     let replaced = try #require(steps[0])
     #expect(Set(replaced).isSuperset(of: 12...Self.steps))
-    #expect(replaced.count <= Self.steps + 3)
-    #expect(steps[1, default: []].allSatisfy { $0 == Self.steps })
+    // Any worker asks all servers if a step is late, and this one may ask two if its home server lies.
+    #expect(replaced.count < 2 * Self.steps)
+    #expect(Set(steps[1, default: []]).count < Self.steps / 4)
+  }
+
+  @Test(arguments: [Precision.float32, .int8]) func aWithheldFirstModelCostsNoWait(precision: Precision) throws {
+    var requestedAt: VirtualTime?
+    _ = Swarm.run(try topology(precision, faults: ["server-0=withheld-models:share=0"])) { event in
+      guard case .sent(.request(.model, step: 0), let receivers) = event.what, event.node == .worker(0),
+        receivers != [.server(0)]
+      else { return }
+      requestedAt = requestedAt ?? event.time
+    }
+    #expect(try #require(requestedAt) < VirtualTime(milliseconds: 100))
   }
 }

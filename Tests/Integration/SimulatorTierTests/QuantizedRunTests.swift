@@ -49,6 +49,18 @@ import Testing
     #expect(attacked < 1.5 * 49 / Double(precision.vectorsPerModel))
   }
 
+  @Test(arguments: [0, 100, 15_000]) func aWorkerThatLagsGetsTheFinalModel(linger: Int) throws {
+    let text = """
+      model: {analytic: quadratic, dimension: 1280, noise: 1}
+      training: {steps: 20}
+      servers: {count: 5, byzantine: 1}
+      workers: {count: 7, byzantine: 2}
+      quorum: {linger_ms: \(linger), start_grace_ms: 20}
+      simulation: {worker_gradient_ms: {worker-6: 70}}
+      """
+    #expect(Swarm.run(try Topology(yaml: text, file: "run.yaml")).steps[.worker(6)] == 20)
+  }
+
   @Test func steeredRoundingsReachTheServers() throws {
     let vectors = try [0, 8].map { tries in
       let text = """

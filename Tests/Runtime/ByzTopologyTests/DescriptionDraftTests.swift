@@ -35,6 +35,15 @@ import Testing
     #expect(try TopologyDraft(yaml: text, file: "/t/x.yaml").inserting(described()) == text)
   }
 
+  @Test func aModelMayOutgrowItsPrecision() throws {
+    let small = try TopologyDraft(yaml: "model: {python: my model.py}\n" + Self.rest, file: "/t/x.yaml")
+      .inserting(described())
+    let large = try Topology(
+      yaml: "model: {python: my model.py, tensors: {v: [2000]}}\n\(Self.rest)", file: "/t/x.yaml")
+    let text = try TopologyDraft(yaml: small, file: "/t/x.yaml").inserting(large.model)
+    #expect(try TopologyDraft(yaml: text, file: "/t/x.yaml").topology.training.precision == .int8)
+  }
+
   @Test func unsupportedStylesAreRejected() throws {
     for model in [
       "model: {python: \"my\\x20model.py\"}\n", "model:\n  ? python\n  : my model.py\n",

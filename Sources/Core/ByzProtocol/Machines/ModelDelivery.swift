@@ -3,7 +3,7 @@
 /// A worker needs a model only once if honest servers have the same one. So servers take turns in sending it, and the
 /// others send its hash or nothing. A worker that lacks a model requests it.
 ///
-/// A worker whose site has a server, its *home server*, gets every model from that one alone, so that no model crosses a
+/// A worker whose site has a server, its *home server*, gets every model from that one alone, so that none crosses a
 /// slow link. If that fails, the worker asks the servers whose turn it would be otherwise (`StandIns`).
 package enum ModelDelivery: Equatable {
   case model, hash, nothing

@@ -21,9 +21,10 @@ extension ServerMachine {
 
   /// Offers the final model to all workers that take part, also to those that have not asked for it.
   mutating func publishFinalModel() -> [Action] {
+    // A worker that lacks the previous model asks one server after the other, and these must stay for that.
+    let settings = configuration.settings
+    let isWhole = settings.lingerMilliseconds < configuration.quorums.servers.count * settings.retryMilliseconds
     for worker in workers where inputs.departures.of(.worker)[worker] == nil {
-      // A server that does not linger cannot answer a worker that lacks the previous model.
-      let isWhole = configuration.settings.lingerMilliseconds == 0
       guard isWhole || service.awaitedStep(of: worker) != step else { continue }
       let delivery = isWhole ? .model : delivery(of: step, to: worker, whichHas: step - 1)
       service.postpone(ModelService.Request(step: step, delivery: delivery), of: worker)

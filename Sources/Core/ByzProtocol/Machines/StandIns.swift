@@ -1,11 +1,11 @@
 /// When a worker asks other servers than its home server for the model (`ModelDelivery`).
 ///
 /// The *stand-ins* of a step are the f_ps other servers that have a turn, so that they and the home server include an
-/// honest one. Once a quorum has sent hashes, the worker waits a little for its home server, and then asks them. It goes
-/// on asking them in advance, until the home server has been in time for eight steps.
+/// honest one. Once a quorum has sent hashes, the worker waits a little for its home server, and then asks them. It
+/// goes on asking them in advance, until the home server has been in time for eight steps.
 ///
 /// So a home server that is dead or slow costs one wait. A hostile one can cause a wait in each step, or a wait and a
-/// round trip in every ninth. Servers allow for both, so it cannot push the worker out of a step.
+/// round trip in every ninth. Servers allow for both, so it cannot push a prompt worker out of a step.
 struct StandIns {
   private static let probationSteps = 8
 

@@ -49,7 +49,7 @@ extension WorkerMachine {
 
   /// Starts the wait for the home server, unless that runs. Returns nil once it is over.
   private mutating func awaitHomeServer() -> [Action]? {
-    // At the start, the worker waits for all servers anyway.
+    // At the start, the worker waits anyway for a server that has not answered.
     if models.wanted == 0 { return wait.runGrace() }
     let patience = configuration.homeWaitMilliseconds(afterStepOf: now - computingSince)
     return standIns.awaitHome(at: models.wanted, forMilliseconds: patience)
@@ -87,6 +87,6 @@ extension WorkerMachine {
     let step = models.wanted
     guard models.inbox.isUnresolved(step, by: server) else { return false }
     guard configuration.isQuantized else { return standIns.asked(at: step).contains(server) }
-    return isSender(server) && !chains.hasIncrement(before: step, from: server)
+    return step > 0 && isSender(server) && !chains.hasIncrement(before: step, from: server)
   }
 }

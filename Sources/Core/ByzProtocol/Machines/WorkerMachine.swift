@@ -348,7 +348,9 @@ extension WorkerMachine {
     let parameters = models.inbox.majority(of: step) ?? coordinatewiseMedian(of: vectors.map(\.vector))
     // Honest models are closest after a gather, so Byzantine ones stand out most.
     let measuresDistances = step % configuration.training.gatherEvery == 0
-    func distance(_ model: Vector) -> Double { model === parameters ? 0 : model.distance(to: parameters) / parameters.norm }
+    func distance(_ model: Vector) -> Double {
+      model === parameters ? 0 : model.distance(to: parameters) / parameters.norm
+    }
     let distances = measuresDistances ? vectors.map { distance($0.vector) } : []
     let present = servers.filter { hasAnswered($0, at: step) }
     if !wait.followsPull { models.failureDetector.record(present: present) }

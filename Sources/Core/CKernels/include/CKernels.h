@@ -93,8 +93,8 @@ enum { byz_min_scale = (127 - 100) << 7, byz_max_scale = (127 + 100) << 7 };
 // The best four levels for a normal distribution are 0.453 and 1.510 standard deviations on each side, divided at 0.982
 // (Max, "Quantizing for Minimum Distortion", 1960). Their ratio is 3 to 10.
 enum { byz_inner_level = 3, byz_outer_level = 10 };
-// 127^4 / 2^21, rounded down.
-enum { byz_max_power = 124 };
+// 127^4 / 2^21, rounded up. So a block that is rounded again keeps its scale.
+static const float byz_max_power = 124.05f;
 
 static inline size_t byz_block_bytes(int bits) { return 2 + byz_quantized_block * (size_t)bits / 8; }
 
@@ -109,9 +109,9 @@ static inline float byz_block_scale(const void *block) {
 // Writes the blocks of `length` elements, and pads the last one with zeros. Scales are rounded up. A block without a
 // valid scale is all zero bytes.
 //
-// With 8 or 4 bits, the scale is the largest magnitude divided by 124 or 7. Integers are the nearest, ties to even, but
-// with 8 bits only a zero becomes 0. With 2 bits, the scale keeps the product of the block with its original, so that
-// rounding does not shorten steps. The smallest scale then stands for a block of zeros.
+// With 8 or 4 bits, the scale is the largest magnitude divided by 124.05 or 7. Integers are the nearest, ties to even,
+// but with 8 bits only a zero becomes 0. With 2 bits, the scale keeps the product of the block with its original, so
+// that rounding does not shorten steps. The smallest scale then stands for a block of zeros.
 //
 // With 4 or 2 bits, element i is first divided by 128, or by -128 if bit i modulo 64 of SplitMix64(2 step + i / 64) is
 // set. Then comes a Hadamard transform: for the distances 1, 2, ..., 64, each pair (a, b) becomes (a + b, a - b).

@@ -28,6 +28,7 @@ from .generators import ClientGenerators
 from .metrics import count_examples, loss_observer, validation_in
 
 PR_SET_PDEATHSIG = 1
+MFD_CLOEXEC = 1
 
 
 @dataclass
@@ -91,7 +92,10 @@ class Mailbox:
 
     def __init__(self) -> None:
         self.receiver, self.sender = multiprocessing.Pipe(duplex=False)
-        self._memory = os.memfd_create("message")
+        # The Pythons of conda and uv may lack `os.memfd_create`.
+        self._memory = ctypes.CDLL(None, use_errno=True).memfd_create(b"message", MFD_CLOEXEC)
+        if self._memory < 0:
+            raise OSError(ctypes.get_errno(), "cannot create a memory file")
 
     def send(self, value: object) -> None:
         with open(self._memory, "wb", closefd=False) as file:

@@ -66,7 +66,7 @@ extension Topology {
       _ = section["learning_rate"].required("about how far \(form.rawValue) moves a parameter in a step, such as 0.01")
     }
     if protocolKind != .agreed, training.precision != .float32 {
-      section["precision"].report("protocol: \(protocolKind) sends only float32; leave out one of the two fields")
+      section["precision"].report("the protocol \(protocolKind) sends only float32; set training.precision to that")
     }
   }
 

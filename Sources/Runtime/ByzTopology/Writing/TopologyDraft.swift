@@ -111,7 +111,8 @@ extension TopologyDraft {
     let read = try? TopologyDraft(yaml: result, file: path).topology
     var expected = topology.computing(with: described)
     if let read {
-      // Their defaults depend on the optimizer.
+      // Their defaults depend on the optimizer, and on the tensors.
+      expected.training.precision = read.training.precision
       expected.training.momentum = read.training.momentum
       expected.training.learningRate = read.training.learningRate
       expected.training.cooldownSteps = read.training.cooldownSteps

@@ -400,9 +400,17 @@ extension TopologyReport {
         \(([schedule] + momentum).joined(separator: "\n  "))
         intervals in steps: \(intervals)
         balance: \(training.balance.rawValue)\(publicExamples ?? "")
+        precision: \(precision)
         protocol: \(protocolSummary)
         privacy: \(privacy ?? "none; any server can recover training examples")
       """
+  }
+
+  private var precision: String {
+    if topology.leftToProgram.contains(.precision) { return "depends on the program's tensors" }
+    let precision = topology.training.precision
+    return precision == .float32
+      ? "float32" : "\(precision) for the updates of tensors with \(Precision.minRoundedElements) numbers or more"
   }
 
   private var protocolSummary: String {
