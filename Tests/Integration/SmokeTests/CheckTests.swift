@@ -35,6 +35,7 @@ import Testing
     #expect(result.status == 0 && result.errors.isEmpty)
     for part in [
       "q_ps = 4", "q_w = 5", "models to workers: 1.18 MB", "worker-6: little-is-enough", "digest: ",
+      "aggregation: mda, of updates that are rounded to int8 in large tensors",
       "lambda = 1.33, 0.8: ", "kappa = 9.29, 4.33: ", "variance to norm < 0.24: ",
     ] {
       #expect(result.output.contains(part), "'\(part)' is not in:\n\(result.output)")

@@ -396,21 +396,19 @@ extension TopologyReport {
     let publicExamples = training.publicExamples.map { ", public_examples: \($0.description.sanitized)" }
     return """
       training: \(length)\(topology.isDescribed ? " of \(topology.model.trainedText)" : "")
-        aggregation: \(topology.aggregation)
+        aggregation: \(topology.aggregation)\(rounding)
         \(([schedule] + momentum).joined(separator: "\n  "))
         intervals in steps: \(intervals)
         balance: \(training.balance.rawValue)\(publicExamples ?? "")
-        precision: \(precision)
         protocol: \(protocolSummary)
         privacy: \(privacy ?? "none; any server can recover training examples")
       """
   }
 
-  private var precision: String {
-    if topology.leftToProgram.contains(.precision) { return "depends on the program's tensors" }
+  /// Empty if the run has no rounded numbers, or its program has not said so yet.
+  private var rounding: String {
     let precision = topology.training.precision
-    return precision == .float32
-      ? "float32" : "\(precision) for the updates of tensors with \(Precision.minRoundedElements) numbers or more"
+    return precision == .float32 ? "" : ", of updates that are rounded to \(precision) in large tensors"
   }
 
   private var protocolSummary: String {
