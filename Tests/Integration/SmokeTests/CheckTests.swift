@@ -17,6 +17,7 @@ import Testing
 
   @Test(arguments: [
     (["training.aggregation={rule: average, before: [{clip: 1e30}]}"], "0 of 7 may lie, since nothing is proven"),
+    (["training.precision=null"], "guarded-mda, of updates that are rounded to int8 in large tensors"),
     (["faults=null", "servers={count: 1}"], "2 of 7 may lie; 0 may crash"),
     (["model={python: digits.py}", "data=null"], "these nodes have one: server-4"),
   ]) func theOverviewHasItsCaveats(assignments: [String], caveat: String) throws {
@@ -35,7 +36,6 @@ import Testing
     #expect(result.status == 0 && result.errors.isEmpty)
     for part in [
       "q_ps = 4", "q_w = 5", "models to workers: 1.18 MB", "worker-6: little-is-enough", "digest: ",
-      "aggregation: mda, of updates that are rounded to int8 in large tensors",
       "lambda = 1.33, 0.8: ", "kappa = 9.29, 4.33: ", "variance to norm < 0.24: ",
     ] {
       #expect(result.output.contains(part), "'\(part)' is not in:\n\(result.output)")

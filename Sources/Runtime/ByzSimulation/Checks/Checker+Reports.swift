@@ -280,7 +280,9 @@ extension Checker {
   mutating func setWaits(of number: Int, step: Int) {
     let previous = nodes[number].waits
     nodes[number].waits = []
-    guard step < (roster.isServer(number) ? configuration.training.steps : configuration.modelSteps) else { return }
+    // In a run with certificates, a quorum of final models does not let a worker end.
+    let awaitsFinalModels = !roster.isServer(number) && !configuration.agreesOnInputs
+    guard step < (awaitsFinalModels ? configuration.modelSteps : configuration.training.steps) else { return }
     let quorums = configuration.quorums
     guard roster.isServer(number) else {
       nodes[number].waits = [Wait(kind: .model, step: step, quorum: quorums.servers.quorum, isActive: true)]
