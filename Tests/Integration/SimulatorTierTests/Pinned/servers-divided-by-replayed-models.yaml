@@ -1,6 +1,7 @@
 # Honest servers stop at different steps, and server-5 returns late. Meanwhile the attackers give each of the others
 # signed models of another late step, and then fall silent. Too few servers could still propose the common step 10.
-seed: 29
+# Few seeds show that: they decide which of the crashed servers save their last steps.
+seed: 1016
 model: {analytic: quadratic, dimension: 2, noise: 1}
 training: {steps: 25, learning_rate: 0.1, gather_every: 10}
 checkpoint: {every: 10}
