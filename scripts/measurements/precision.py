@@ -58,7 +58,7 @@ def precision_accuracy():
     rows = [
         ("IID", MNIST, "lock-out"),
         ("label skew", MNIST + dirichlet(0.3), "lock-out"),
-        ("strong label skew", MNIST + dirichlet(0.1), "false-shares"),
+        ("strong label skew", MNIST + dirichlet(0.1), "lock-out + false-shares"),
     ]
     yield "accuracy", *COLUMNS
     for name, job, attack in rows:
