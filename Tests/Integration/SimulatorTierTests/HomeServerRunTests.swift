@@ -52,7 +52,8 @@ import Testing
     #expect(Set(replaced).isSuperset(of: 12...Self.steps))
     // Any worker asks all servers if a step is late, and this one may ask two if its home server lies.
     #expect(replaced.count < 2 * Self.steps)
-    #expect(Set(steps[1, default: []]).count < Self.steps / 4)
+    // A false hash that arrives before a true one makes other workers ask their stand-ins, too.
+    #expect(Set(steps[1, default: []]).count < Self.steps / (fault == "withheld-models" ? 2 : 4))
   }
 
   @Test(arguments: [Precision.float32, .int8]) func aWithheldFirstModelCostsNoWait(precision: Precision) throws {
