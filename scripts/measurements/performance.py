@@ -13,6 +13,8 @@ from pages import ROOT
 from runs import MNIST, PROGRAM, QUADRATIC, Failure, fields, output, work
 
 HERE = ROOT / "scripts/measurements"
+# The table has the medians of so many runs of each system.
+ROUND_TIME_RUNS = 1
 
 
 def bench(*arguments):
@@ -55,7 +57,7 @@ def round_costs(run):
 def round_time():
     """a round of a ResNet-18 on links of 100 Mbit/s, beside Flower; needs root"""
     labels = {"flower": "Flower", "default": "ByzSGD, by default", "int2": "ByzSGD, `int2`"}
-    runs = [json.loads(line) for line in output(HERE / "round-time", *list(labels) * 3).splitlines()]
+    runs = [json.loads(line) for line in output(HERE / "round-time", *list(labels) * ROUND_TIME_RUNS).splitlines()]
     costs = {name: [*map(median, zip(*(round_costs(run) for run in runs if run["name"] == name)))] for name in labels}
     yield "system", "a round, s", "its CPU time at all sites, s", "sent by the busiest site, MB", "five rounds, s"
     yield labels.pop("flower"), *(f"{cost:.3g}" for cost in costs["flower"])
