@@ -1,8 +1,7 @@
 extension String {
   /// The text as a YAML scalar, in double quotes only if necessary.
   package var yamlScalar: String {
-    // These characters have no meaning in YAML, except a digit or a hyphen at the start.
-    let isWord = allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-/".contains($0)) }
+    let isWord = unicodeScalars.allSatisfy(\.isPlainInYAML)
     if isWord, let first, first.isLetter || first == "/", !Tree.nullWords.contains(self) { return self }
     return "\"\(unicodeScalars.map(\.inDoubleQuotes).joined())\""
   }
@@ -14,6 +13,14 @@ extension [String] {
 }
 
 extension Unicode.Scalar {
+  /// These characters have no meaning in YAML, except a digit or a hyphen at the start.
+  fileprivate var isPlainInYAML: Bool {
+    switch self {
+    case "a"..."z", "A"..."Z", "0"..."9", ".", "_", "-", "/": true
+    default: false
+    }
+  }
+
   fileprivate var inDoubleQuotes: String {
     switch self {
     case "\"", "\\": return "\\\(self)"

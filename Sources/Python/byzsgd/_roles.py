@@ -94,6 +94,7 @@ def possible_statistics(arrays: Mapping[Any, NDArray[Any]]) -> list[Any]:
     return [
         name
         for means, variances in zip(names, names[1:])
-        if arrays[means].shape == arrays[variances].shape and arrays[variances].any() and arrays[variances].min() >= 0
+        if arrays[means].shape == arrays[variances].shape
+        if arrays[variances].min(initial=0) >= 0 and arrays[variances].any()
         for name in (means, variances)
     ]

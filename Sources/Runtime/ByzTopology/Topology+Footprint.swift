@@ -180,18 +180,19 @@ extension Topology {
   /// Byzantine one can make the others keep all inputs of the steps within their reach, and queue those of some
   /// steps in each direction.
   package func hostileBytes(at role: Role) -> Double {
-    let retained = protocolConfiguration.settings.retainedSteps
+    let configuration = protocolConfiguration
+    let retained = configuration.settings.retainedSteps
     let queued =
       VectorKind.allCases.count { $0 != .finalModel } * retained
-      + VectorKind.allCases.count(where: protocolConfiguration.forwards) * quorums.servers.count
+      + VectorKind.allCases.count(where: configuration.forwards) * quorums.servers.count
     let peers = quorums.servers.byzantine + (role == .server ? quorums.workers.byzantine : 0)
     let agreeing = role == .server && agreesOnInputs
     let extra = InstanceID.extraSteps(dimension: model.dimension)
     let steps = retained + extra + 2 * (2 + extra) * quorums.servers.byzantine
     let inputs = agreeing ? quorums.nodeIDs.count * steps : 0
     // Increments wait in a queue and in a chain, which has a base.
-    let increments = rounded > 0 ? 1 + 2 * rounded * Double(retained + Precision.int2.vectorsPerModel) : 0
-    return Double(4 * protocolConfiguration.length(of: role == .server ? .gatherModel : .model))
+    let increments = configuration.isQuantized ? 1 + 2 * rounded * Double(retained + Precision.int2.vectorsPerModel) : 0
+    return Double(4 * configuration.length(of: role == .server ? .gatherModel : .model))
       * (Double(peers * (2 + queued + 2 * (2 * retained + 1)) + inputs) + Double(peers) * increments)
   }
 }

@@ -56,6 +56,21 @@ import Testing
     #expect(Set(steps[1, default: []]).count < Self.steps / (fault == "withheld-models" ? 2 : 4))
   }
 
+  @Test(arguments: ["silent", "crash:step=10", "dawdle", "equivocation", "withheld-models:share=0"])
+  func aFaultyHomeServerCostsAtMostATenthMoreThanAnother(fault: String) throws {
+    func lastUpdate(in topology: Topology) throws -> Double {
+      var time: VirtualTime?
+      _ = Swarm.run(topology) { event in
+        if case .reported(.updated) = event.what, event.node == .server(1) { time = event.time }
+      }
+      return try #require(time).seconds
+    }
+    let withHomes = try topology(.int8, faults: ["server-0=\(fault)"])
+    var withoutHomes = withHomes
+    for worker in withHomes.quorums.workerIDs { withoutHomes.nodes[worker]?.site = "elsewhere" }
+    #expect(try lastUpdate(in: withHomes) <= 1.1 * lastUpdate(in: withoutHomes))
+  }
+
   @Test(arguments: [Precision.float32, .int8]) func aWithheldFirstModelCostsNoWait(precision: Precision) throws {
     var requestedAt: VirtualTime?
     _ = Swarm.run(try topology(precision, faults: ["server-0=withheld-models:share=0"])) { event in

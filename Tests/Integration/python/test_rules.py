@@ -282,6 +282,11 @@ class Aggregation(unittest.TestCase):
                 models[0].load_state_dict(combined)
                 self.assertTrue(torch.equal(nn.utils.parameters_to_vector(models[0].parameters()), flat))
 
+    def test_large_layers(self):
+        """These go to the library one by one."""
+        layers = np.random.default_rng(1).normal(size=(7, 3, 20_000)).astype("f4")
+        np.testing.assert_array_equal(byzsgd.aggregate(map(list, layers), "median"), np.median(layers, axis=0))
+
     def test_the_layer_that_is_not_finite(self):
         for rule in "median", "mda":
             with self.assertRaisesRegex(

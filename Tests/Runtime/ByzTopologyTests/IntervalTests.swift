@@ -27,6 +27,12 @@ import Testing
     #expect(try intervals(of: topology("training.steps=\(steps)")) == expected)
   }
 
+  @Test(arguments: [(999_999, 12, 1), (1_000_000, 12, 4), (1_000_000, 500, 10)])
+  func aLargeBuiltInModelIsSavedInEveryFourthStepAtMost(dimension: Int, steps: Int, expected: Int) throws {
+    #expect(
+      try topology("model.dimension=\(dimension)", "training.steps=\(steps)").settings.checkpointEvery == expected)
+  }
+
   @Test(arguments: [(10, 10), (200, 40), (500, 100), (999, 100), (2_000, 400), (100_000, 1_000)])
   func memoriesAreComparedStrictlyInEachFifthOfARun(steps: Int, expected: Int) throws {
     #expect(try topology("training.steps=\(steps)").protocolConfiguration.strictMemoryCheckEvery == expected)

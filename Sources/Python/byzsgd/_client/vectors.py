@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import importlib
+import itertools
+import math
 import sys
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
@@ -19,6 +21,9 @@ if TYPE_CHECKING:
 
     Floats = NDArray[np.float32]
     Layers = dict[Any, Floats]
+
+# The mean size of layers from which copying them takes longer than a call of the library for each.
+MIN_SIZE_APART = 10_000
 
 
 class Vectors:
@@ -48,7 +53,8 @@ class Vectors:
         self.shapes = dict(_usual([tuple(each.items()) for each in shapes]))
         self.reference = shapes.index(self.shapes)
         for index, row in enumerate(self.rows):
-            self._check_shapes(row, f"vector {index}")
+            if shapes[index] != self.shapes:
+                self._check_shapes(row, f"vector {index}")
         if len(self.shapes.get(None, [0])) != 1:
             raise ValueError(
                 f"a vector has the shape {self.shapes[None]}; it must have one axis, or be a list of layers"
@@ -61,7 +67,10 @@ class Vectors:
     @property
     def may_hide_statistics(self) -> bool:
         """Whether most vectors are lists of layers that seem to include variances."""
-        return 2 * sum(bool(possible_statistics(row)) for row in self.rows) > len(self.rows)
+        # The search is slow for many layers, so it ends once half of the vectors have none.
+        without = (row for row in self.rows if not possible_statistics(row))
+        half = math.ceil(len(self.rows) / 2)
+        return len(list(itertools.islice(without, half))) < half
 
     def layers(self, vector: Any, name: str) -> Layers:
         """The layers of a further vector, which must have the shapes of the others."""
@@ -78,8 +87,9 @@ class Vectors:
     ) -> Any:
         """A vector with `function(rows, previous)` for the trained layers, and `statistic(rows)` for statistics.
 
-        Other layers get medians. If `apart`, the function is called for each layer, which saves copies.
+        Other layers get medians. If `apart`, the function may be called for each layer, which saves copies.
         """
+        apart = apart and self.dimension >= MIN_SIZE_APART * len(self.trained)
         results: dict[Any, Any] = {}
         try:
             for keys in [[key] for key in self.trained] if apart else [self.trained]:
@@ -185,7 +195,7 @@ def _elements(values: Any, name: str, kind: str) -> Floats:
         # Numbers that are too large become infinities, which the library finds.
         with np.errstate(over="ignore"):
             array = array.astype(kind)
-    return np.require(array, None, ["C", "A"])
+    return array if array.flags.c_contiguous and array.flags.aligned else array.copy()
 
 
 def _like(example: Any, result: Floats, is_exact: bool) -> Any:

@@ -13,7 +13,8 @@ extension JSONValue {
       return Yams.Node(description)
     case .text(let text):
       // kubectl reads more words as booleans and numbers than Yams does, such as `y`, `1e3` and `-_1`.
-      let isWord = text.count > 1 && text.starts(with: /[A-Za-z\/]|--[a-z]/) && Yams.Node(text).tag == Tag(.str)
+      let beginsAsWord = text.trimmingPrefix("--").first.map { $0.isASCII && $0.isLetter || $0 == "/" } ?? false
+      let isWord = text.count > 1 && beginsAsWord && Yams.Node(text).tag == Tag(.str)
       return Yams.Node(text, Tag(.str), text.contains("\n") ? .literal : isWord ? .any : .doubleQuoted)
     case .list(let items):
       let nodes = items.map(\.yamlNode)

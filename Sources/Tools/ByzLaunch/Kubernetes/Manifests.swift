@@ -19,6 +19,9 @@ package struct Manifests {
   private let files: PodFiles
   /// The value of the label `byzsgd/site`.
   private let site: String
+  /// It has the digest that the partners have compared, and that of this site's files.
+  private let configMapName: String
+  private let footprints: (server: Footprint, worker: Footprint)
   package let nodes: [NodeID]
 
   /// - Parameters:
@@ -43,6 +46,8 @@ package struct Manifests {
     names = KubernetesNames(run: topology.name)
     self.site = site.map { KubernetesNames.label($0, atMost: 24) } ?? "all"
     files = try PodFiles(of: nodes, in: topology, settings)
+    configMapName = "\(names.run)-\(topology.digestText.prefix(8))-\(files.digest.prefix(8))"
+    footprints = (topology.footprint(of: .server), topology.footprint(of: .worker))
     for case let node? in settings.dataClaims.keys where !nodes.contains(node) {
       throw Failure(description: "--data-claim: \(node) is not among the nodes of these manifests")
     }
@@ -92,8 +97,7 @@ extension Manifests {
     ]
   }
 
-  /// The digest that the partners have compared, and that of this site's files.
-  private var configMapName: String { "\(names.run)-\(topology.digestText.prefix(8))-\(files.digest.prefix(8))" }
+  private func footprint(of role: Role) -> Footprint { role == .server ? footprints.server : footprints.worker }
 
   private var configMap: JSONValue {
     object("ConfigMap", name: configMapName).adding(["immutable": true]).adding(files.configMapData)
@@ -111,7 +115,7 @@ extension Manifests {
 
   /// Only one pod can mount it: two with one key would be convicted.
   private func claim(of node: NodeID) -> JSONValue {
-    let needs = topology.footprint(of: node.role)
+    let needs = footprint(of: node.role)
     // A full disk ends a node, so there is room for all that hostile peers can send.
     let vectors = VectorPlacement(topology).areVectorsLarge ? needs.vectors + topology.hostileBytes(at: node.role) : 0
     let bytes = needs.checkpoints + needs.checkpoint + vectors
@@ -220,7 +224,7 @@ extension Manifests {
   /// that each node has a pod of its own.
   private func vectorBudget(of node: NodeID) -> Double? {
     guard VectorPlacement(topology).areVectorsLarge else { return nil }
-    let needs = topology.footprint(of: node.role)
+    let needs = footprint(of: node.role)
     return settings.memory.flatMap(bytes(inQuantity:)).map { VectorPlacement.budget(in: $0, besides: needs) }
       ?? min(needs.vectors, Self.maxDefaultBudget)
   }
@@ -232,14 +236,14 @@ extension Manifests {
 
   /// The bytes of vectors that a node without a budget may hold in memory, with all that hostile peers can send.
   private func unbudgetedVectors(of role: Role) -> Double {
-    let needs = topology.footprint(of: role)
+    let needs = footprint(of: role)
     // The process for links has its own copy of what arrives and leaves.
     return needs.vectors + needs.received + needs.retained + topology.hostileBytes(at: role)
   }
 
   /// With fewer bytes of memory, `node` cannot run, or hostile peers can have it killed.
   private func minMemory(of node: NodeID) -> Double {
-    let needs = topology.footprint(of: node.role)
+    let needs = footprint(of: node.role)
     let hasGPU = settings.gpus > 0 && node.role == .worker
     // Even if all vectors are on the disk, a node reads one while it writes another.
     let vectors = vectorBudget(of: node) == nil ? unbudgetedVectors(of: node.role) : Double(2 * topology.vectorBytes)
@@ -261,7 +265,7 @@ extension Manifests {
   private func resources(of node: NodeID) -> JSONValue {
     // What hostile peers send beyond a budget goes to the claim.
     let vectors = vectorBudget(of: node) ?? unbudgetedVectors(of: node.role)
-    let memory = settings.memory ?? mebibytes(topology.footprint(of: node.role).programs + Self.dataBytes + vectors)
+    let memory = settings.memory ?? mebibytes(footprint(of: node.role).programs + Self.dataBytes + vectors)
     let limits = JSONValue(["cpu": .integer(settings.processors ?? 1)]).adding([
       "memory": settings.memory.map(JSONValue.text),
       "nvidia.com/gpu": settings.gpus > 0 && node.role == .worker ? .integer(settings.gpus) : nil,

@@ -109,9 +109,10 @@ struct TrafficEstimate {
     let homeShare = Double(homeServers.count) / Double(quorums.workers.count)
     let average = homeShare * homeBytes / Double(quorums.servers.count) + (1 - homeShare) * turnBytes
     for worker in quorums.workerIDs where !homeServers.isEmpty {
-      for server in quorums.serverIDs where nodes.contains(server) != nodes.contains(worker) {
+      let hasWorker = nodes.contains(worker)
+      for server in quorums.serverIDs where nodes.contains(server) != hasWorker {
         let bytes = (homeServers[worker].map { $0 == server ? homeBytes : 0 } ?? turnBytes) - average
-        if nodes.contains(server) { sent += bytes } else { received += bytes }
+        if hasWorker { received += bytes } else { sent += bytes }
       }
     }
     return (sent, received)

@@ -12,8 +12,8 @@ extension FuzzTarget {
   /// - bits 0 and 1: the offset of their memory from the alignment of floats, in bytes
   /// - bit 2: whether the run is quantized
   /// - bits 3 and 4: how the bytes are divided into frames
-  /// - bit 5: whether the protocol is `paper` instead of `agreed`
-  /// - bit 6: whether a quantized run has `int4` instead of `int8`
+  /// - bit 5: whether a quantized run has `int2`, and another one the protocol `paper` instead of `agreed`
+  /// - bit 6: whether any other quantized run has `int4` instead of `int8`
   /// - bit 7: whether momentums have a weight
   static let codec = FuzzTarget(name: "codec", seeds: Run.frames) { input in
     guard let options = input.first else { return }
@@ -96,8 +96,9 @@ private enum Run {
   static let quorums = Quorums(servers: (5, 1), workers: (7, 2))
   /// By the first byte of an input.
   static let codecs = (0...UInt8.max).map { options in
-    let kind: ProtocolKind = options & 32 == 0 ? .agreed : .paper
-    let precision: Precision = kind == .paper || options & 4 == 0 ? .float32 : options & 64 == 0 ? .int8 : .int4
+    let quantized: Precision = options & 32 != 0 ? .int2 : options & 64 != 0 ? .int4 : .int8
+    let precision = options & 4 == 0 ? .float32 : quantized
+    let kind: ProtocolKind = precision == .float32 && options & 32 != 0 ? .paper : .agreed
     let configuration = configuration(precision, in: kind, isWeighted: options & 128 != 0)
     return Codec(node: .server(0), digest: Array(0xA0..<0xC0), configuration: configuration)
   }
@@ -119,7 +120,9 @@ private enum Run {
       let header = codec.header(of: message, number: 7)
       switch message {
       case .vector, .input, .increment:
-        let variants: [(UInt8, [UInt8])] = [(8, payload), (12, blocks(bits: 8)), (76, blocks(bits: 4))]
+        let variants: [(UInt8, [UInt8])] = [
+          (8, payload), (12, blocks(bits: 8)), (76, blocks(bits: 4)), (44, blocks(bits: 2)),
+        ]
         let weight = Array(payload.suffix(4))
         let weighted: [(UInt8, [UInt8])] = variants.map { ($0 | 128, $1 + weight) }
         return (variants + weighted).map { [$0] + header + $1 }
@@ -146,7 +149,8 @@ private enum Run {
     let otherRun = Codec(node: .server(1), digest: digest, configuration: configuration(.float32))
     let claims = worker.frames(claiming: [.server(1): .proxyFails], isTest: true)
     let claimed: [[UInt8]] = [[8] + claims.header + claims.payload]
-    let increments = frames(server, .increment(step: 3, vector)) + frames(worker, .incrementRequest(step: 5, base: 3))
+    let requests = [3, 5].flatMap { frames(worker, .incrementRequest(step: 5, base: $0)) }
+    let increments = frames(server, .increment(step: 3, vector)) + requests
     return VectorKind.allCases.flatMap { kind in
       let (sender, asker) = kind.sender == .worker ? (worker, server) : (server, kind == .model ? worker : server)
       return frames(sender, .vector(kind, step: 3, vector)) + frames(asker, .request(kind, step: 99))
