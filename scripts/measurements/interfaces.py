@@ -45,17 +45,21 @@ def command_seconds(model, workers, steps):
     topology.write_text(json.dumps({"model": model, "training": {"steps": steps}, **nodes}))
     if program:
         output(PROGRAM, "describe", topology)
+    grid = directory / "grid.yaml"
+    grid.write_text(json.dumps({"topology": topology.name, "axes": {"seed": [1]}}))
     run = directory / "run"
     exported = directory / "model.safetensors"
     commands = {
         "check": [topology],
         "launch": [topology, f"--run-directory={run}", "--quiet"],
         "simulate": [topology, f"--run-directory={directory / 'simulated'}", "--quiet"],
+        "sweep": [grid, f"--directory={directory / 'sweep'}", "--quiet"],
         "status": [run],
         "report": [run, f"--output={directory / 'report.html'}"],
         "evaluate": [run, *program],
         "export": [run, exported],
         "verify": [exported, run / "topology.yaml"],
+        "resume": [run, f"--set=training.steps={steps + 1}", *(f"--code={each}" for each in program), "--quiet"],
     }
     times = {f"`{name}`": seconds(output, PROGRAM, name, *arguments) for name, arguments in commands.items()}
     times["reading the run's files once"] = seconds(read_all, run)
@@ -69,6 +73,32 @@ def command_times():
     yield "seconds", *INPUTS
     for name in columns[0]:
         yield name, *(f"{column[name]:.2f}" for column in columns)
+
+
+def preparation_seconds(sites):
+    directory = work() / "preparation"
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir()
+    topology = directory / "hosts.yaml"
+    cluster = directory / "cluster.yaml"
+    output(PROGRAM, "init", "--kubernetes", f"--workers={sites}", f"--output={cluster}")
+    output(PROGRAM, "keys", cluster, f"--keys={directory / 'cluster-keys'}")
+    commands = {
+        "init": [*(f"--host=site-{site}" for site in range(sites)), f"--output={topology}"],
+        "propose": [topology, directory / "first.proposal"],
+        "keys": [topology],
+        "check": [topology],
+        "manifests": [cluster, "--image=byzsgd"],
+    }
+    return {f"`{name}`": seconds(output, PROGRAM, name, *arguments) for name, arguments in commands.items()}
+
+
+def preparation_times():
+    """the time of each command that prepares a run on several hosts"""
+    few, many = map(preparation_seconds, (4, 200))
+    yield "seconds", "4 sites", "200 sites"
+    for name in few:
+        yield name, f"{few[name]:.2f}", f"{many[name]:.2f}"
 
 
 def function_times():
@@ -101,14 +131,13 @@ def function_times():
         path = directory / "model.safetensors"
         output(PROGRAM, "simulate", topology, f"--run-directory={directory / 'run'}", "--quiet")
         output(PROGRAM, "export", directory / "run", path)
-        module = Sum(count, size)
         times = [
             seconds(byzsgd.aggregate, models, rule="median", runs=3),
             seconds(numpy_median, models, runs=3),
-            seconds(byzsgd.load, module, path, runs=3),
-            seconds(load_with_library, module, path, runs=3),
+            median(seconds(byzsgd.load, Sum(count, size), path) for _ in range(3)),
+            median(seconds(load_with_library, Sum(count, size), path) for _ in range(3)),
         ]
         yield f"{count:,} tensors of {size:,}", *(f"{1000 * each:.1f}" for each in times)
 
 
-TABLES = command_times, function_times
+TABLES = command_times, preparation_times, function_times

@@ -14,7 +14,7 @@ from runs import MNIST, PROGRAM, QUADRATIC, Failure, fields, output, work
 
 HERE = ROOT / "scripts/measurements"
 # The table has the medians of so many runs of each system.
-ROUND_TIME_RUNS = 1
+ROUND_TIME_RUNS = 3
 
 
 def bench(*arguments):
@@ -46,19 +46,26 @@ def usage(*command, **variables):
 
 
 def round_costs(run):
-    """The seconds, the CPU seconds and the busiest site's megabytes of a round, and the seconds of the whole run."""
+    """The seconds, the CPU seconds and the busiest site's megabytes of a round."""
     samples = run["samples"]
     seconds = [later["time"] - earlier["time"] for earlier, later in zip(samples, samples[1:])]
     cpu = (samples[-1]["cpu"] - samples[0]["cpu"]) / len(seconds)
     sent = max(last - first for first, last in zip(samples[0]["sent"], samples[-1]["sent"])) / len(seconds)
-    return median(seconds), cpu, sent / 1e6, run["seconds"]
+    return median(seconds), cpu, sent / 1e6
 
 
 def round_time():
     """a round of a ResNet-18 on links of 100 Mbit/s, beside Flower; needs root"""
     labels = {"flower": "Flower", "default": "ByzSGD, by default", "int2": "ByzSGD, `int2`"}
-    runs = [json.loads(line) for line in output(HERE / "round-time", *list(labels) * ROUND_TIME_RUNS).splitlines()]
-    costs = {name: [*map(median, zip(*(round_costs(run) for run in runs if run["name"] == name)))] for name in labels}
+
+    def runs(rounds):
+        lines = output(HERE / "round-time", rounds, *list(labels) * ROUND_TIME_RUNS).splitlines()
+        return map(json.loads, lines)
+
+    measured = {name: [] for name in labels}
+    for long, short in zip(runs(8), runs(5)):
+        measured[long["name"]].append([*round_costs(long), short["seconds"]])
+    costs = {name: [*map(median, zip(*rows))] for name, rows in measured.items()}
     yield "system", "a round, s", "its CPU time at all sites, s", "sent by the busiest site, MB", "five rounds, s"
     yield labels.pop("flower"), *(f"{cost:.3g}" for cost in costs["flower"])
     for name, label in labels.items():
