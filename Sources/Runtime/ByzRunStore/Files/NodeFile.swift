@@ -147,7 +147,10 @@ extension NodeFile {
 
   /// The steps of this kind's files among `names`, in ascending order.
   package func steps(among names: [String], in topology: Topology) -> [Int] {
-    names.compactMap { Self.called($0, in: topology) }.filter { $0.file.name == name }.compactMap(\.step).sorted()
+    // Each checkpoint asks several times, and finding a kind is slow.
+    let candidates = names.filter { $0.utf8.starts(with: name.utf8.prefix { $0 != UInt8(ascii: "*") }) }
+    return candidates.compactMap { Self.called($0, in: topology) }.filter { $0.file.name == name }
+      .compactMap(\.step).sorted()
   }
 
   /// Those of the files `names` that belong to a run, without outdated checkpoints and surplus best models, in
