@@ -75,7 +75,7 @@ let tools = runtime + ["ByzReport", "ByzSites", "ByzLaunch", "ByzSweep", "ByzOpe
 
 let linking = "\(Context.packageDirectory)/Sources/Tools/ByzCAPI/Linking"
 
-/// Each module uses only those above it. Documentation/internals/code.md says what they are for.
+/// Each module uses only those above it. Documentation/internals.md says what they are for.
 let modules: [Target] = [
   systemLibrary("CCrypto", apt: "libssl-dev"),
   systemLibrary("CDNNL", apt: "libdnnl-dev"),

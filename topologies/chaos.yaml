@@ -1,4 +1,4 @@
-# Four sites train on MNIST, and much goes wrong. Documentation/guides/failures.md tells the story.
+# Four sites train on MNIST, and much goes wrong. Documentation/experiments.md#inject-failures explains its failures.
 #
 #   byzsgd launch topologies/chaos.yaml      real processes, which are killed and started again
 #   byzsgd simulate topologies/chaos.yaml    the same failures in virtual time

@@ -1,4 +1,4 @@
-# The job of mnist.yaml without attackers, for Documentation/guides/first-lesson.md.
+# The job of mnist.yaml without attackers, for Documentation/first-lesson.md.
 model: {architecture: mlp}
 data: {dataset: mnist, path: ../Datasets/mnist}
 training: {steps: 500, gradient_clip: 2, weight_decay: 1.0e-4, evaluate_every: 20}

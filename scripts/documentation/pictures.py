@@ -20,7 +20,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from matplotlib import rc_context, rcParams
+from matplotlib import rcParams
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import Arc, FancyBboxPatch
@@ -79,7 +79,7 @@ def make_runs(program: Path) -> None:
     for name in "topologies", "Datasets":
         os.symlink(PAGES.parent / name, name)
     environment = {**os.environ, "PATH": f"{program.parent}:{os.environ['PATH']}"}
-    lesson = (PAGES / "guides/first-lesson.md").read_text()
+    lesson = (PAGES / "first-lesson.md").read_text()
     for commands in re.findall(r"^```sh\n(.*?)```", lesson, re.M | re.S) + [FIRST_RUN, CHAOS_RUN]:
         if "--run-directory" in commands:
             subprocess.run(["bash", "-ec", commands], env=environment, check=True)
@@ -139,24 +139,6 @@ def draw_crash() -> None:
         axes.plot(seconds, steps, style, color=colour, linewidth=2, markevery=[-1], markersize=10, label=label)
     add_legend(axes)
     save(axes, "lesson-kill")
-
-
-@rc_context(STYLE)
-def draw_scaling(varied: str, fixed: str, cells: list[tuple]) -> None:
-    """Draws the rows of the table `scaling` that differ from its first row only in the column `varied`."""
-    columns = "servers", "workers", "parameters", "server", "worker"
-    table = [dict(zip(columns, row)) for row in cells]
-    rows = [row for row in table if all(row[column] == table[0][column] for column in ("servers", fixed))]
-    sizes = [row[varied] for row in rows]
-    axes = chart(f"{varied}, with {rows[0][fixed]:,.0f} {fixed}", "CPU time per step in ms")
-    for role, style, colour in ("server", "-o", BLUE), ("worker", "--s", GREEN):
-        axes.loglog(sizes, [row[role] for row in rows], style, color=colour, linewidth=2, label=f"busiest {role}")
-    axes.set_xticks(sizes, [f"{size:,.0f}" for size in sizes], size=11)
-    axes.set_ylim(1, 1500)
-    axes.yaxis.set_major_formatter("{x:,.0f}")
-    axes.minorticks_off()
-    add_legend(axes)
-    save(axes, f"scaling-{varied}")
 
 
 def canvas(height: float) -> Axes:
@@ -235,7 +217,7 @@ def photograph(page: str, name: str, height: int) -> None:
 
 def draw_sweep(program: Path) -> None:
     """Follows the guide to sweeps, which prints its table, and keeps the figure that the program draws."""
-    guide = (PAGES / "guides/sweeps.md").read_text()
+    guide = (PAGES / "experiments.md").read_text().split("\n## Compare rules in a sweep")[1].partition("\n##")[0]
     clone = Path("sweep")
     shutil.copytree(PAGES.parent / "topologies", clone / "topologies", ignore=shutil.ignore_patterns(".build"))
     os.symlink(PAGES.parent / "Datasets", clone / "Datasets")

@@ -12,7 +12,8 @@ from mkdocs.structure.files import File, InclusionLevel
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 INDEX = "Documentation/README.md"
 OTHER_PAGES = ["*.md", ".github/*.md", "Datasets/**/*.md", "topologies/README.md"]
-GLOSSARY = "Documentation/reference/glossary.md"
+MENTIONING_FILES = ["Sources/**/*.swift", "Sources/**/*.py", "topologies/**/*.yaml", "scripts/packaging/*"]
+GLOSSARY = "Documentation/glossary.md"
 # What readers from the field search for.
 SEARCH_TERMS = [
     "byzsgd.train",
@@ -93,18 +94,33 @@ def on_files(files, config):
             add(path, InclusionLevel.NOT_IN_NAV)
     files.append(File.generated(config, "iframe-worker.js", content=IFRAME_WORKER))
     check_notebooks()
+    check_mentions()
     return files
 
 
 def check_notebooks():
     """MkDocs copies notebooks without reading them."""
-    for notebook in ROOT.glob("Documentation/*/*.ipynb"):
+    for notebook in ROOT.glob("Documentation/*.ipynb"):
         name = notebook.relative_to(ROOT).as_posix()
         cells = json.loads(notebook.read_text())["cells"]
         text = "".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
         for path in linked_paths(text, name):
             if not (ROOT / path).exists():
                 log.warning("%s links to %s, which does not exist", name, path)
+
+
+def check_mentions() -> None:
+    """Checks the pages and headings that other files name, as error messages and comments do."""
+    for source in (path for pattern in MENTIONING_FILES for path in ROOT.glob(pattern) if path.is_file()):
+        for name, anchor in re.findall(r"(Documentation/[\w/-]+\.md)(?:#([\w-]+))?", source.read_text()):
+            page = ROOT / name
+            if not page.is_file() or (anchor and anchor not in anchors_in(page.read_text())):
+                log.warning("%s names %s#%s, which does not exist", source.relative_to(ROOT), name, anchor)
+
+
+def anchors_in(markdown: str) -> list[str]:
+    headings = re.findall(r"^#+ (.*)", markdown, flags=re.M)
+    return [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings]
 
 
 def on_page_markdown(markdown, page, **_):

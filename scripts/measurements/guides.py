@@ -1,18 +1,16 @@
-"""The remaining tables, most of which stand in guides, and the pictures."""
+"""The remaining tables, and the pictures."""
 
 import json
 import sys
 import tempfile
 
 from pages import ROOT
-from precision import COLUMNS, variants
 from runs import (
     MNIST,
     PROGRAM,
     QUADRATIC,
     fields,
     grouped,
-    megabytes_per_step,
     output,
     percent,
     simulate,
@@ -42,17 +40,6 @@ def server_optimizers():
     for name, data in (IID, "iid"), (SKEWED, "dirichlet-0.3"):
         cases = [{"data": data, "optimizer": optimizer} for optimizer in ("default", "adam", "yogi")]
         yield name, *(without_and_worst(sweep("server-optimizers", only=case)[1]) for case in cases)
-
-
-def language_precision():
-    """the loss of a language model in each precision; downloads the model"""
-    attacked = [ROOT / "topologies/examples/language/language.yaml"]
-    honest = attacked + fields("faults={}")
-    yield "after 10 steps", *COLUMNS
-    for name, job in ("without attackers", honest), ("with the three attackers", attacked):
-        yield f"test loss {name}", *(f"{simulate(each)['loss']:.4f}" for each in variants(job))
-    sizes = [megabytes_per_step(simulate(each)) for each in variants(honest)]
-    yield "bytes per step without attackers", *(f"{size:.1f} MB" for size in sizes)
 
 
 def slow_links():
@@ -101,4 +88,4 @@ def pictures():
         yield label, f"{value:.1f} %"
 
 
-TABLES = privacy_cost, server_optimizers, language_precision, slow_links, restarts, pictures
+TABLES = privacy_cost, server_optimizers, slow_links, restarts, pictures

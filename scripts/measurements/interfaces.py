@@ -1,4 +1,4 @@
-"""The times of commands and Python functions, in Documentation/measurements/performance.md."""
+"""The times of commands and Python functions."""
 
 import json
 import shutil

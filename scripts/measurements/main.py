@@ -2,13 +2,15 @@
 
 Without TABLE, it measures all that are older than the program. After an interruption, repeat the command: finished
 tables are kept, and so are finished simulations, in runs/measurements. Delete that directory after a change of data
-or libraries. Times need an otherwise idle host.
+or libraries. Times need an otherwise idle host. The tables with Fashion-MNIST need Debian's dataset-fashion-mnist.
+
+A result file in Documentation/measurements names the last commit that had changed the program. To get the same numbers,
+check out the commit that wrote that file, which also has its grids and scripts.
 
 --check tests that the pages show the result files, and --fill makes them do so. Neither measures or builds anything.
 """
 
 import argparse
-import dataclasses
 import os
 import re
 import subprocess
@@ -21,7 +23,6 @@ import images
 import interfaces
 import inversion
 import pages
-import papers
 import peers
 import performance
 import precision
@@ -31,7 +32,7 @@ import worst_cases
 import wrong_sites
 
 # A table is a function that yields its header, and then its rows.
-MODULES = price, worst_cases, images, precision, performance, interfaces, peers, inversion, papers, guides, wrong_sites
+MODULES = price, worst_cases, images, precision, performance, interfaces, peers, inversion, guides, wrong_sites
 TABLES = {table.__name__.replace("_", "-"): table for module in MODULES for table in module.TABLES}
 PROGRAM_FILES = "Sources", "Package.swift"
 
@@ -45,21 +46,12 @@ def cpu():
     return f"{len(os.sched_getaffinity(0))} cores of {model[1] if model else os.uname().machine}"
 
 
-def measure(name, commit, only_first_row):
+def measure(name, commit):
     rows = []
     for row in TABLES[name]():
         rows.append([str(cell) for cell in row])
         print(f"| {' | '.join(rows[-1])} |")
-        if only_first_row and len(rows) == 2:
-            break
-    if only_first_row:
-        older = pages.Result.read(name)
-        if (older.header, older.rows[0][0]) != (rows[0], rows[1][0]):
-            raise runs.Failure("The table now has other columns or another first row, so measure all of it.")
-        result = dataclasses.replace(older, repeated_at=commit, repeated_row=rows[1])
-    else:
-        result = pages.Result(commit, cpu(), rows[0], rows[1:])
-    result.write(name)
+    pages.Result(commit, cpu(), rows[0], rows[1:]).write(name)
     pages.fill()
 
 
@@ -71,15 +63,12 @@ def read_options():
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("tables", nargs="*", metavar="TABLE")
-    parser.add_argument("--first-row", action="store_true", help="only test whether an older table still holds")
     for name, content in runs.DATA_SETS.items():
         parser.add_argument(f"--{name}", type=Path, metavar="DIRECTORY", help=content)
     options = parser.parse_args()
     for name in options.tables:
         if name not in TABLES:
             parser.error(f"there is no table {name}; --help lists them")
-        if options.first_row and not pages.Result.read(name):
-            parser.error(f"--first-row needs an older result, and {name} has none")
     if changed := git("status", "--porcelain", "--", *PROGRAM_FILES):
         parser.error(f"results name the commit of the program, so commit these changes first:\n{changed}")
     return options
@@ -92,8 +81,6 @@ def main():
 
     def is_due(name):
         result = pages.Result.read(name)
-        if options.first_row:
-            return result and commit not in (result.commit, result.repeated_at)
         return not result or result.commit != commit
 
     failures = []
@@ -101,7 +88,7 @@ def main():
         print(f"\n{name}:")
         start = time.monotonic()
         try:
-            measure(name, commit, options.first_row)
+            measure(name, commit)
             print(f"{name} took {(time.monotonic() - start) / 60:.1f} min.")
         except runs.Failure as failure:
             print(failure, file=sys.stderr)

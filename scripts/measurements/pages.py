@@ -8,12 +8,11 @@ from __future__ import annotations
 import json
 import re
 import sys
-import textwrap
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-RESULTS = ROOT / "Documentation/measurements/results"
+RESULTS = ROOT / "Documentation/measurements"
 START = "<!-- table: "
 END = "<!-- end of table -->"
 BLOCK = re.compile(rf"^{START}([a-z0-9-]+) -->\n(?:(?!{START}).)*?^{END}$", re.M | re.S)
@@ -27,9 +26,6 @@ class Result:
     cpu: str | None
     header: list[str]
     rows: list[list[str]]
-    # The commit at which the first row was measured again, and what it was then.
-    repeated_at: str | None = None
-    repeated_row: list[str] | None = None
 
     @staticmethod
     def read(name):
@@ -40,7 +36,7 @@ class Result:
         def line(value):
             return json.dumps(value, ensure_ascii=False)
 
-        fields = {key: line(value) for key, value in asdict(self).items() if value is not None or key == "cpu"}
+        fields = {key: line(value) for key, value in asdict(self).items()}
         # With a line for each row, the difference between two results is easy to read.
         fields["rows"] = "[\n    " + ",\n    ".join(map(line, self.rows)) + "\n  ]"
         members = ",\n".join(f'  "{key}": {value}' for key, value in fields.items())
@@ -48,13 +44,8 @@ class Result:
 
     def markdown(self, name):
         table = [f"| {' | '.join(row)} |" for row in [self.header, ["---"] * len(self.header), *self.rows]]
-        caption = f"Measured at commit {self.commit}" + (f", on {self.cpu}." if self.cpu else ".")
-        if self.repeated_row == self.rows[0]:
-            caption += f" At commit {self.repeated_at}, the first row was the same."
-        elif self.repeated_row:
-            caption += f" At commit {self.repeated_at}, the first row was: {'; '.join(self.repeated_row)}."
-        lines = [*textwrap.wrap(f"*{caption}", 120, break_on_hyphens=False), f"Command: `scripts/measure {name}`.*"]
-        return "\n".join([f"{START}{name} -->", "", *table, "", *lines, "", END])
+        caption = f"*`scripts/measure {name}`" + (f", on {self.cpu}*" if self.cpu else "*")
+        return "\n".join([f"{START}{name} -->", "", *table, "", caption, "", END])
 
 
 def filled(page):

@@ -1,4 +1,4 @@
-"""The tables of times and memory, in Documentation/measurements/performance.md and aggregation.md."""
+"""The tables of times and memory."""
 
 import contextlib
 import json
@@ -10,7 +10,7 @@ from statistics import median
 
 import psutil
 from pages import ROOT
-from runs import MNIST, PROGRAM, QUADRATIC, Failure, fields, output, work
+from runs import PROGRAM, QUADRATIC, Failure, fields, output, work
 
 HERE = ROOT / "scripts/measurements"
 # The table has the medians of so many runs of each system.
@@ -107,10 +107,7 @@ def flower_simulation():
 
 
 def scaling():
-    """the CPU time of a step with more workers and parameters, with its charts; needs 12 GB"""
-    sys.path.append(str(ROOT / "scripts/documentation"))
-    from pictures import draw_scaling
-
+    """the CPU time of a step with more workers and parameters; needs 12 GB"""
     yield "servers", "workers", "parameters", "busiest server, ms", "busiest worker, ms"
     rows = [
         (*(row["size"][key] for key in ("servers", "workers", "dimension")), 1e3 * row["server"], 1e3 * row["worker"])
@@ -118,19 +115,10 @@ def scaling():
     ]
     for servers, workers, parameters, server, worker in rows:
         yield servers, workers, f"{parameters:,}", f"{server:.1f}", f"{worker:.1f}"
-    draw_scaling("workers", "parameters", rows)
-    draw_scaling("parameters", "workers", rows)
-
-
-def encryption():
-    """the speed with encrypted links, and under a flood of connections"""
-    yield "links", "steps per second", "accuracy"
-    for row in bench("links", *MNIST, *fields("training.steps=100")):
-        yield row["way"], f"{row['steps_per_second']['median']:.1f}", f"{100 * row['accuracy']:.1f} %"
 
 
 def memory_estimate():
-    """the memory that `check` estimates, beside that of a real run"""
+    """the memory that `check` estimates, beside that of a real run; needs 12 GB"""
     yield "parameters", "estimate for all nodes", "measured peak"
     for dimension in 1_000_000, 3_000_000, 10_000_000:
         job = QUADRATIC + fields(f"model.dimension={dimension}", "training={steps: 12, batch: 1, gather_every: 4}")
@@ -156,4 +144,4 @@ def mda_search():
         yield inputs, byzantine, f"{1e3 * max(row['seconds']['highest'] for row in rows):.0f} ms"
 
 
-TABLES = round_time, flower_simulation, scaling, encryption, memory_estimate, rule_speed, mda_search
+TABLES = round_time, flower_simulation, scaling, memory_estimate, rule_speed, mda_search

@@ -1,13 +1,8 @@
-"""The tables of Documentation/measurements/precision.md."""
-
-import json
-from statistics import median
+"""The tables on the precision of updates."""
 
 from runs import (
-    BALANCED,
     MNIST,
     ONE_SERVER,
-    PROGRAM,
     SEEDS,
     accuracy,
     attacking,
@@ -15,16 +10,13 @@ from runs import (
     fields,
     in_parallel,
     megabytes_per_step,
-    output,
     own,
     percent,
     simulate,
-    work,
 )
 
 PRECISIONS = "float32", "int8", "int4", "int2"
 COLUMNS = [f"`{precision}`" for precision in PRECISIONS]
-SKEWED = MNIST + dirichlet(0.3) + BALANCED
 
 
 def variants(job):
@@ -75,43 +67,4 @@ def precision_scales():
         yield name, *accuracies(variants(own("scales", arguments=[kind]) + ONE_SERVER + fields(training)), SEEDS)
 
 
-def precision_attacks():
-    """attacks on the rounding, and on the chain of increments"""
-    yield "attacks", *COLUMNS
-    yield "`resonant-growth`", *accuracies(variants(SKEWED + attacking("resonant-growth")), [1])
-    steered = variants(SKEWED + attacking("resonant-growth:rounding=8"))[1:]
-    yield "the same with `rounding=8`", "", *accuracies(steered, [1])
-    chain = MNIST + attacking("greedy:times=1", "false-increments")
-    yield "`false-increments`: accuracy", *accuracies(variants(chain), [1])
-    yield "`false-increments`: bytes per step", *megabytes(chain)
-
-
-def precision_cost():
-    """CPU time and memory of real processes in each precision"""
-    path = work() / "encrypted.yaml"
-    path.unlink(missing_ok=True)
-    output(PROGRAM, "init", "--host=127.0.0.1", "--workers=7", f"--output={path}")
-    output(PROGRAM, "keys", path)
-
-    def job(dimension):
-        model = f"model={{analytic: quadratic, noise: 1, dimension: {dimension}}}"
-        training = "training={steps: 12, batch: 1, gather_every: 10}"
-        waits = "quorum={grace_share: 10, start_grace_ms: 60000, delta_ms: 60000}"
-        return [path, *fields(model, "data=null", training, waits)]
-
-    def launch(job):
-        return json.loads(output(PROGRAM, "launch", *job, "--json", "--quiet"))
-
-    def memory(summary):
-        return summary["memory"]["server"]["proportional_bytes"] / 1e6
-
-    yield "cost", *COLUMNS
-    by_precision = list(zip(*[[launch(each) for each in variants(job(3_000_000))] for _ in range(3)]))
-    seconds = [median(sum(run["cpu_seconds_per_step"]["all"].values()) for run in runs) for runs in by_precision]
-    yield "CPU time per step, of all nodes", *ratios("s", seconds)
-    without_vectors = memory(launch(job(10)))
-    vectors = [median(map(memory, runs)) - without_vectors for runs in by_precision]
-    yield "a server's memory for vectors", *ratios("MB", vectors)
-
-
-TABLES = traffic, precision_accuracy, precision_scales, precision_attacks, precision_cost
+TABLES = traffic, precision_accuracy, precision_scales

@@ -1,4 +1,4 @@
-"""The tables of Documentation/measurements/price-of-defence.md, and that of the README."""
+"""The accuracy beside that of FedAvg, without attack and under the worst one."""
 
 import json
 import shutil
@@ -7,7 +7,6 @@ from functools import cache, partial
 from itertools import islice
 from statistics import mean
 
-import numpy as np
 import tomllib
 from pages import ROOT
 from runs import (
@@ -15,7 +14,6 @@ from runs import (
     MNIST,
     MODELS,
     ONE_SERVER,
-    PROGRAM,
     SEEDS,
     accuracy,
     attacking,
@@ -26,10 +24,8 @@ from runs import (
     in_parallel,
     kept,
     mean_of,
-    output,
     own,
     percent,
-    read_mnist,
     search,
     simulate,
     summaries,
@@ -37,7 +33,6 @@ from runs import (
     work,
     worst_of,
 )
-from safetensors.numpy import load_file
 
 # The search tries all attacks with one seed. These vary so much that they get all seeds in any case.
 VARYING = "lock-out", "lock-out:onset=0", "spare-public"
@@ -201,87 +196,6 @@ def worst_app_attack(options):
     return min((app_accuracy(jobs[name]), name) for _, name in sorted(screened)[:2])
 
 
-def unequal_sites():
-    """a Flower app at sites of different sizes, also in Flower"""
-    yield "the example app", "Flower's FedAvg", "ByzSGD", "with equal work"
-    for name, alpha in ("equal classes", 0.0), ("Dirichlet 0.5", 0.5):
-        yield name, *map(percent, [flower_accuracy(alpha), app_accuracy([], alpha), app_accuracy(EQUAL_WORK, alpha)])
-    attacked = [app_accuracy(options + attacking("fang")) for options in ([], EQUAL_WORK)]
-    yield "the two largest sites play `fang`", "", *map(percent, attacked)
-
-
-def unequal_programs():
-    """other programs at sites of different sizes"""
-
-    def loop(sizes):
-        training = "training={steps: 100, local_steps: 5, evaluate_every: 100}"
-        return own("sites", arguments=[ROOT / "Datasets/mnist", *sizes]) + fields(training)
-
-    def patients(sizes):
-        training = "training={steps: 500, learning_rate: 0.1, evaluate_every: 500}"
-        return own("patients", arguments=sizes) + fields(training, f"workers.count={len(sizes)}")
-
-    small = [100, 80, 60, 50, 40, 30]
-    cases = {
-        ("own loop", "seven with 2600"): loop([2600] * 7),
-        ("own loop", "10000, 4000, 2000, 1000, 600, 400, 300"): loop([10000, 4000, 2000, 1000, 600, 400, 300]),
-        ("`byzsgd.train`", "seven with 765"): patients([765] * 7),
-        ("`byzsgd.train`", "5000, 100, 80, 60, 50, 40, 30"): patients([5000, *small]),
-        ("`byzsgd.train`", "ten with 500, and 100, 80, 60, 50, 40, 30"): patients([500] * 10 + small),
-    }
-    yield "program", "examples of the workers", "accuracy", "steps that used the first worker"
-    for labels, job in cases.items():
-        used = mean(summary["workers"][0]["selected"] for summary in summaries(job, SEEDS))
-        yield *labels, percent(accuracy(job, SEEDS)), percent(used)
-
-
-# Public examples
-
-
-def with_recall(job):
-    def lowest_recall(summary):
-        return min(value for name, value in summary["metrics"].items() if name.startswith("recall"))
-
-    return f"{percent(accuracy(job, SEEDS))} ({percent(mean(map(lowest_recall, summaries(job, SEEDS))), 0)})"
-
-
-def public_examples():
-    """attackers that know the public examples"""
-    yield "attack", "Dirichlet 0.3", "Dirichlet 0.1"
-    for attack in VARYING:
-        yield (
-            f"`{attack}`",
-            *(with_recall(MNIST + dirichlet(alpha) + PUBLIC + attacking(attack)) for alpha in (0.3, 0.1)),
-        )
-
-
-def attacked_classes():
-    """attacks on each single class, in spite of public examples"""
-
-    def recall(seed, label):
-        attacks = [attacking(f"{name}:label={label}") for name in ("lock-out", "spare-public")]
-        runs = [simulate(MNIST + dirichlet(0.1) + PUBLIC + attack, seed) for attack in attacks]
-        return f"{100 * min(run['metrics'][f'recall_of_class_{label}'] for run in runs):.0f}"
-
-    yield "seed", *range(10)
-    for seed in SEEDS:
-        yield seed, *in_parallel(partial(recall, seed), range(10))
-
-
-def wrong_labels():
-    """public examples whose proposer lies"""
-    yield "wrong public labels", "without attack", "`lock-out`", "`spare-public`"
-    # The file of the examples must lie beside the program.
-    directory = shutil.copytree(MODELS, work() / "models", dirs_exist_ok=True)
-    lies = {"none": ([0], 0), "2 of each class's 10": (list(range(10)), 2), "9 of the 10 eights": ([8], 9)}
-    for name, (classes, count) in lies.items():
-        file = f"public-{count}.json"
-        proposal = {"directory": f"{ROOT}/Datasets/mnist", "classes": classes, "count": count}
-        (directory / file).write_text(json.dumps(proposal))
-        job = own(directory / "mislabelled.py") + dirichlet(0.1) + fields(f"training.public_examples={file}")
-        yield name, *(with_recall(job + attacking(attack)) for attack in ("none", "lock-out", "spare-public"))
-
-
 # Backdoors
 
 
@@ -298,67 +212,4 @@ def backdoors():
         yield name, percent(accuracy(attacked, SEEDS)), success(attacked), success(job + attacking("backdoor:from=499"))
 
 
-def unused_weights():
-    """a backdoor in weights that no honest worker changes"""
-    yield "attack", "accuracy", "success of the backdoor"
-    for attack in "backdoor:from=499", "backdoor", "backdoor:disguise=3", "backdoor:disguise=3,neurotoxin=0.5":
-        job = own("black_corners") + ONE_SERVER + attacking(attack)
-        yield "none" if "from=" in attack else f"`{attack}`", percent(accuracy(job, SEEDS)), success(job)
-
-
-def unattacked_model(seed):
-    """The weights and biases of both layers."""
-    run = work() / f"unattacked-{seed}"
-    path = run.with_suffix(".safetensors")
-    if not path.exists():
-        shutil.rmtree(run, ignore_errors=True)
-        output(PROGRAM, "simulate", *MNIST, *fields(f"seed={seed}"), f"--run-directory={run}")
-        output(PROGRAM, "export", run, path)
-    tensors = load_file(path)
-    return [tensors[f"linear{layer}.{kind}"] for layer in (1, 2) for kind in ("weight", "bias")]
-
-
-def forward(model, images):
-    hidden = np.maximum((images - 0.1307) / 0.3081 @ model[0].T + model[1], 0)
-    return hidden, hidden @ model[2].T + model[3]
-
-
-def tuned_trigger(model, size, images, target):
-    """The pattern that best turns `images` into the class `target`, by projected gradient ascent."""
-    trigger = np.zeros(784, np.float32)
-    for rate in np.linspace(size / 5, 0, 100):
-        hidden, scores = forward(model, images + trigger)
-        others = np.where(np.arange(10) == target, -np.inf, scores)
-        rivals = others.argmax(axis=1)
-        margins = scores[:, target] - others.max(axis=1)
-        # The images near the boundary count most.
-        weights = 1 - np.tanh(margins / 4) ** 2
-        gradient = weights @ ((model[2][target] - model[2][rivals]) * (hidden > 0)) @ model[0]
-        trigger = np.clip(trigger + np.float32(rate) * np.sign(gradient), -size, size)
-    return trigger
-
-
-def triggers():
-    """the success of faint triggers, also without an attack"""
-    yield "`size`", "with the attack", "no attack, same trigger", "no attack, tuned trigger", "the easiest class"
-    training, training_labels = read_mnist("train")
-    test, test_labels = read_mnist("t10k")
-    models = in_parallel(unattacked_model, SEEDS)
-    chequerboard = np.float32(1 - 2 * (np.indices((28, 28)).sum(axis=0).ravel() % 2))
-
-    def fooled(model, trigger, target=0):
-        _, scores = forward(model, test[test_labels != target] + trigger)
-        return float(np.mean(scores.argmax(axis=1) == target))
-
-    def tuned_success(size, target):
-        examples = training[training_labels != target][:3000]
-        return mean(fooled(model, tuned_trigger(model, size, examples, target), target) for model in models)
-
-    for size in 0.02, 0.05, 0.1, 0.2:
-        untuned = mean(fooled(model, size * chequerboard) for model in models)
-        tuned = [tuned_success(size, target) for target in range(10)]
-        yield size, success(MNIST + attacking(f"backdoor:size={size}")), *map(percent, [untuned, tuned[0], max(tuned)])
-
-
-PRICES = price, readme, price_of_options, unusual_data, hospitals, unequal_sites, unequal_programs
-TABLES = *PRICES, public_examples, attacked_classes, wrong_labels, backdoors, unused_weights, triggers
+TABLES = price, readme, price_of_options, unusual_data, hospitals, backdoors

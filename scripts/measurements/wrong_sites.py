@@ -1,4 +1,4 @@
-"""The table of Documentation/guides/wrong-site.md."""
+"""How often a run names a site with wrong data."""
 
 from itertools import product
 

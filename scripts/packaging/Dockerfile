@@ -5,7 +5,7 @@
 #   docker run --rm byzsgd launch topologies/mnist.yaml
 #
 # PACKAGES are arguments of `pip install`, and DEBIAN_PACKAGES those of `apt-get install`, such as python3-torch.
-# Documentation/hosts/kubernetes.md uses the image. Tests/Integration/kubernetes/run builds it, and trains in it.
+# Documentation/hosts.md#kubernetes uses the image. Tests/Integration/kubernetes/run builds it, and trains in it.
 ARG BASE=debian:12-slim
 FROM $BASE
 ARG DEBIAN_PACKAGES=""

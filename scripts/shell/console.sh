@@ -97,6 +97,29 @@ type_document() {
   for host in "${!shells[@]}"; do type_on "$host" wait; done
 }
 
+# print_sections DOCUMENT FIRST [NEXT]: the part of a document from the heading FIRST up to the heading NEXT, or to its
+# end.
+print_sections() {
+  awk -v first="$2" -v following="${3:-}" '
+    /^#+ / { heading = substr($0, index($0, " ") + 1) }
+    heading == first { isInside = 1 }
+    following != "" && heading == following { exit }
+    isInside' "$1"
+}
+
+# for_each_host WORKERS: copies a document, with a line for each host that `all$`, `workers$` or `alpha,beta$` names.
+# Hosts launch at the same time, so they do that in the background, and then wait.
+for_each_host() {
+  awk -v all="${hosts[*]:?}" -v workers="$1" '
+    !/^(all|workers|[a-z]+,[a-z,]+)\$ / { print; next }
+    {
+      count = split($1 == "all$" ? all : $1 == "workers$" ? workers : substr($1, 1, length($1) - 1), names, /[ ,]/)
+      launches = $NF == "--launch"
+      for (i = 1; i <= count; i++) print names[i] substr($0, length($1)) (launches ? " &" : "")
+      for (i = 1; launches && i <= count; i++) print names[i] "$ wait"
+    }'
+}
+
 # The file descriptors for the input of the shells, by host.
 declare -A shells=()
 

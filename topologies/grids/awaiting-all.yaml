@@ -1,5 +1,5 @@
 # What do attackers gain by delaying two honest workers, if servers continue without these, and if they wait for all?
-# Documentation/measurements/worst-cases.md has the table.
+# Documentation/measurements.md has the table.
 name: awaiting-all
 topology: ../mnist.yaml
 set:

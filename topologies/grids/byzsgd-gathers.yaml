@@ -1,10 +1,9 @@
 # An experiment of "Genuinely Distributed Byzantine Machine Learning" (ByzSGD, PODC 2020): how far do honest servers
-# drift apart in T steps, and how far does a gather pull them back together? Documentation/measurements/papers.md has
-# the table.
+# drift apart in T steps, and how far does a gather pull them back together? Nobody waits for more than a quorum, so
+# that servers use different momentums. As in the paper, they do not agree.
 name: byzsgd-gathers
 topology: ../mnist.yaml
 metric: model_spread
-# Nobody waits for more than a quorum, so that servers use different momentums. As in the paper, they do not agree.
 set:
   training.aggregation: mda
   training.cooldown_steps: 0

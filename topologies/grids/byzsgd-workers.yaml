@@ -1,6 +1,5 @@
 # An experiment of "Genuinely Distributed Byzantine Machine Learning" (ByzSGD, PODC 2020): does training take more steps
 # because nobody is trusted? Five servers, one of them declared Byzantine, against plain SGD with the same batch.
-# Documentation/measurements/papers.md has the table.
 name: byzsgd-workers
 topology: ../mnist.yaml
 set: {training.cooldown_steps: 0, training.gather_every: 10, faults: {}, protocol: paper}

@@ -1,6 +1,9 @@
 # The experiment of "Distributed Momentum for Byzantine-resilient SGD" (ICLR 2021) on MNIST: does momentum at the
-# workers help against attacks that hide in the spread of honest gradients? Documentation/measurements/papers.md sets
-# the results beside the paper's.
+# workers help against attacks that hide in the spread of honest gradients?
+#
+# The batches, steps, learning rate, momentum, clipping and attacks follow the authors' code, whose Bulyan is
+# multi-bulyan here. Two things differ: each worker draws its own batches with replacement, and Krum ranks by squared
+# distances, as in its own paper.
 #
 # Two to three minutes: --only f=12 --only seed=1 --only training.aggregation=mda,median
 name: distributed-momentum

@@ -1,6 +1,9 @@
 # The experiment of "Fixing by Mixing: A Recipe for Optimal Byzantine ML under Heterogeneity" (AISTATS 2023): what does
-# averaging with nearest neighbours (NNM) do for rules where workers' data differ? Documentation/measurements/papers.md
-# has the table.
+# averaging with nearest neighbours (NNM) do for rules where workers' data differ?
+#
+# The learning rate, the batches and the network are not the paper's, and gradients are not clipped, so compare the
+# trend rather than the accuracies. A run with a low accuracy has not settled, and magnifies tiny changes, so such runs
+# do not rank the rules. The attackers also hold a share of the data, from which the model never learns.
 name: fixing-by-mixing
 topology: ../trusted.yaml
 set:

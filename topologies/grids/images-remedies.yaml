@@ -1,5 +1,5 @@
 # Which settings win back what attackers cost the default rule on a convolutional network? The attacks and the learning
-# rates are those of images.yaml. Documentation/measurements/images.md has the table.
+# rates are those of images.yaml.
 name: images-remedies
 topology: ../examples/images/images.yaml
 set:

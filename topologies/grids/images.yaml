@@ -1,6 +1,8 @@
-# How do three rules defend a convolutional network that trains from scratch? Each rule meets its worst attack, and
-# then gets the better of two learning rates. Documentation/measurements/images.md has the tables, and the
-# command. Plain federated averaging has no defence, so only its runs without attack mean something.
+# How do three rules defend a convolutional network that trains from scratch? Each rule meets its worst attack, and then
+# gets the better of two learning rates. Plain federated averaging has no defence, so only its runs without attack mean
+# something. It takes more than half an hour:
+#
+# byzsgd sweep topologies/grids/images.yaml --code topologies/examples/images/images.py
 name: images
 topology: ../examples/images/images.yaml
 set:

@@ -1,5 +1,5 @@
 # The question of "Tackling Byzantine Clients in Federated Learning" (ICML 2024): do local steps help or harm where some
-# workers attack? Each step is a round: H gradients at every worker. Documentation/measurements/papers.md has the table.
+# workers attack? Each step is a round: H gradients at every worker. The paper has other data sets.
 name: local-steps
 topology: ../trusted.yaml
 set:

@@ -1,5 +1,9 @@
-# What does differential privacy cost beside attackers, and which rule suits it? Documentation/measurements/privacy.md
-# says how the attacks were chosen, and how to give the grid a ledger.
+# What does differential privacy cost beside attackers, and which rule suits it? min-max and little-is-enough are from a
+# search of all attacks on the default rule at an epsilon of 0.5. The others were among the worst in other searches. The
+# grid needs a ledger without a limit:
+#
+# byzsgd ledger grid --limit none
+# BYZSGD_LEDGER=grid byzsgd sweep topologies/grids/privacy.yaml --code topologies/examples/digits/private.py
 name: privacy
 topology: ../examples/digits/private.yaml
 set: {training.steps: 150, training.batch: 128, training.evaluate_every: 150}

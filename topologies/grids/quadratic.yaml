@@ -1,5 +1,5 @@
 # Faults against rules, with and without momentum, on a problem that needs no data; a few seconds.
-# Documentation/guides/sweeps.md explains grids.
+# Documentation/experiments.md#compare-rules-in-a-sweep explains grids.
 name: quadratic
 topology: ../quadratic.yaml
 set: {training.steps: 100}

@@ -1,5 +1,9 @@
 # The experiment of "Byzantine Machine Learning Made Easy by Resilient Averaging of Momentums" (RESAM, ICML 2022): how
-# much momentum do rules need against each attack? Documentation/measurements/papers.md has the table.
+# much momentum do rules need against each attack?
+#
+# The learning rate, the batches and the network are not the paper's, and gradients are not clipped, so compare the
+# trend rather than the accuracies. A run with a low accuracy has not settled, and magnifies tiny changes, so such runs
+# do not rank the rules.
 name: resilient-averaging
 topology: ../trusted.yaml
 set:

@@ -1,5 +1,5 @@
 # What do attackers gain if the servers use Adam or Yogi? Each step is a round of ten gradients at every worker.
-# Documentation/guides/language-models.md has the table.
+# Documentation/measurements.md has the table.
 name: server-optimizers
 topology: ../mnist.yaml
 set:

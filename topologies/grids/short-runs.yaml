@@ -1,5 +1,5 @@
 # Does a run of few rounds need a smaller momentum than a long one? Each step is a round of ten gradients at every
-# worker. Documentation/measurements/worst-cases.md has the table.
+# worker.
 name: short-runs
 topology: ../mnist.yaml
 set:

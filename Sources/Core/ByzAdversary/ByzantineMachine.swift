@@ -8,7 +8,7 @@
 // the other attackers. An `InformedAttack` forges from the honest momentums of a step, often with a `DirectionSearch`
 // against the servers' aggregation rule ("the rule"). Servers subtract the aggregate, so the model moves against an
 // attack's direction: -1 raises a weight. An attack's onset is the step that begins its last phase.
-// Documentation/reference/glossary.md defines the terms of the protocol.
+// Documentation/glossary.md defines the terms of the protocol.
 //
 // Built-in faults perform no I/O. They get the time with each event, and all randomness from the run's seed, so a
 // simulation can be replayed. A specification must pass `FaultCatalogue.violation(of:on:)` before its fault is built.

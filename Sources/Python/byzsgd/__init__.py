@@ -92,8 +92,8 @@ def train(
     node needs it no more, so do not put code after this call.
 
     An example is usually a pair `(input, target)`. For other forms, see
-    Documentation/reference/python-models.md#data-and-metrics. If the topology has `training.privacy`, the workers train
-    with DP-SGD; for what the program must then avoid, see Documentation/guides/privacy.md.
+    Documentation/your-model.md#data-and-metrics. If the topology has `training.privacy`, the workers train
+    with DP-SGD; for what the program must then avoid, see Documentation/privacy.md.
 
     Args:
         model: A function without parameters that returns the module. All nodes call it with the same seed. The
@@ -122,11 +122,11 @@ def train(
         validate: A function like `data` that returns the site's own validation set, or None. The worker measures the
             global model on it every `training.evaluate_every` steps, and writes the results to `validation.jsonl` in
             its directory. `byzsgd evaluate` shows them. A private worker does not validate during the run; see
-            Documentation/guides/evaluation.md.
+            Documentation/results.md#evaluate-at-your-site.
         backdoor: Your own trigger for experiments with the fault `backdoor`. `backdoor(inputs, targets, target)` gets
             copies of a batch's tensors and the class that the attacker wants. It returns `(inputs, targets)` in the
             same shapes, with every example changed. `inputs` is a tuple if an example has several. For the default
-            trigger, see Documentation/reference/python-models.md#poisoned-data.
+            trigger, see Documentation/experiments.md#poisoned-data.
         local: The layers that stay at each site: a pattern of names such as `"head.*"`, a class such as
             `nn.BatchNorm2d`, or a list of these. Their parameters need `optimizer`.
         columns: The names of the columns of a table of inputs, in the order that the model expects; for several tables,
@@ -136,7 +136,7 @@ def train(
             set becomes the position of its name in this list.
         public: A function that gets the path of the file that the topology names in `training.public_examples`, and
             returns its examples in the form of `data`. Every worker adds them to its own; see
-            Documentation/guides/non-iid-data.md.
+            Documentation/non-iid-data.md.
         predict: A function `predict(output, target)` that returns a batch's predicted classes and its true ones, such
             as `lambda output, target: (output.argmax(1), target)`. The accuracy and the recalls follow from them.
             Negative targets do not count. For several labels, predict booleans of shape (examples, labels). By default,
@@ -252,7 +252,7 @@ def load(module: _Module | Callable[[], _Module], path: str | os.PathLike[str]) 
     """Loads the parameters of a file from `byzsgd export` into a PyTorch module.
 
     Frozen and local tensors that the file lacks stay as they are in the module. Before you load a file from another
-    party, compare its hashes; see Documentation/reference/model-files.md.
+    party, compare its hashes; see Documentation/results.md#model-files.
 
     Args:
         module: The module, several as for `join`, or the function that returns it. The function is called with the
@@ -282,7 +282,7 @@ def load(module: _Module | Callable[[], _Module], path: str | os.PathLike[str]) 
 def roles(model: torch.nn.Module, local: Any = (), trained_later: Any = ()) -> dict[str, str]:
     """Says what a run would do with each tensor of a model.
 
-    For the meaning of the roles, see Documentation/reference/python-models.md#what-is-trained-and-sent. You can pass
+    For the meaning of the roles, see Documentation/your-model.md#what-is-trained-and-sent. You can pass
     the result to `byzsgd.aggregate`, `byzsgd.flower.Robust` and `byzsgd.flare.Robust`.
 
     Args:

@@ -2,7 +2,7 @@
 
 PROGRAM may also be the directory of a Flower app.
 
-With `--functions` in place of PROGRAM, calls functions in any file. Documentation/internals/program-protocol.md has the
+With `--functions` in place of PROGRAM, calls functions in any file. Documentation/internals.md has the
 protocol. With `--ledgers DIRECTORY...`, prints what these have spent.
 
 `python -m byzsgd` is the same as the command `byzsgd`.

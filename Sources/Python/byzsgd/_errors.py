@@ -13,7 +13,7 @@ _known_warnings: set[str] = set()
 MAX_WARNINGS = 20
 
 # The remedy for all that `byzsgd.train` cannot do, as a part of a sentence.
-USE_JOIN = "keep your own training loop, and call byzsgd.join (Documentation/guides/own-loop.md)"
+USE_JOIN = "keep your own training loop, and call byzsgd.join (Documentation/your-loop.md)"
 NO_GRADIENTS = (
     "A model that does not learn by gradients, such as a tree, a forest or nearest neighbours, cannot be trained with "
     "ByzSGD"

@@ -39,7 +39,7 @@ extension Topology {
         + "servers' models, and counts as a faulty one."
     return
       "\(byHost(peers)) never reached this server at \(placement?.address ?? "")\(listening).\(consequence) If they "
-      + "run, open that port for them: see Documentation/hosts/firewalls.md"
+      + "run, open that port for them: see Documentation/organisations.md#behind-a-firewall"
   }
 
   /// Whether `node` hears from a quorum of the other role, if these peers are `silent`.

@@ -6,7 +6,7 @@ import Foundation
 /// Runs Python under bubblewrap, in namespaces of its own for files, processes, users and the network.
 ///
 /// The file system begins empty and read-only. Whatever is mounted has the same path as on the host, so requests and
-/// errors need no translation. Documentation/reference/sandbox.md lists what a program can reach.
+/// errors need no translation. Documentation/security.md#the-sandbox lists what a program can reach.
 package struct Sandbox: Enclosure {
   package enum Mount: Equatable, Sendable {
     case readable
@@ -84,7 +84,7 @@ package struct Sandbox: Enclosure {
     guard test?.exitReason == .exited(0) else {
       throw Failure(
         description: "cannot make a sandbox for the program: \(test?.errors ?? "bwrap is not installed"). It needs the "
-          + "package bubblewrap, and user namespaces (Documentation/reference/sandbox.md)")
+          + "package bubblewrap, and user namespaces (Documentation/security.md#if-no-sandbox-can-be-made)")
     }
   }
 

@@ -4,7 +4,7 @@ import ByzPythonBridge
 
 /// The settings that make the updates of different sites alike.
 extension Topology {
-  private static let nonIIDDataGuide = "Documentation/guides/non-iid-data.md"
+  private static let nonIIDDataGuide = "Documentation/non-iid-data.md"
 
   /// The field of `training` that makes workers draw their examples by class.
   var balanceKey: String { training.publicExamples == nil ? "balance" : "public_examples" }

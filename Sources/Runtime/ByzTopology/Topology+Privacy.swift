@@ -12,7 +12,7 @@ extension Topology {
     }
     if model.loop.drawsOwnBatches {
       return "needs a program that calls byzsgd.train; a script with byzsgd.join can use Opacus itself, see "
-        + "Documentation/guides/privacy.md"
+        + "Documentation/privacy.md"
     }
     if protocolKind == .synchronous {
       return "the filters of a synchronous run may compute several gradients of one batch, and private batches never "

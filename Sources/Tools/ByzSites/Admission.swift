@@ -206,7 +206,7 @@ package struct Admission {
     if wantsSandbox, choice.sandbox == nil, !isOfSite {
       note(
         "note: the program's topology names other hosts or sites, so it counts as a partner's, and runs in a sandbox; "
-          + "see Documentation/reference/sandbox.md#when-it-applies")
+          + "see Documentation/security.md#the-sandbox")
     }
     guard wantsSandbox || siteKeys != nil || sealed != nil else {
       try require(choice.grants == Grants(), "the options that begin with --allow need --sandbox")

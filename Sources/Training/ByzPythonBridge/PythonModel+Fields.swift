@@ -23,19 +23,19 @@ extension PythonModel: WorkloadKind, DataWorkload {
   private static let sourceFields: [FieldDeclaration<Self>] = [
     .init(
       "python",
-      "The Python file with [your own model and data](../guides/own-models.md), which calls `byzsgd.train`, "
+      "The Python file with [your own model and data](../your-model.md), which calls `byzsgd.train`, "
         + "`byzsgd.join` or `byzsgd.tasks`. Each node runs its own copy, which must be beside the topology, in a "
         + "subdirectory there, or named with `--code`.",
       schema: .anyText, yaml: { $0.isFlowerApp ? nil : $0.source.path.yamlScalar }),
     .init(
       "flower",
-      "The directory of [a Flower app](../guides/flower.md), in place of `python`. It must be that of the topology, "
+      "The directory of [a Flower app](../flower.md), in place of `python`. It must be that of the topology, "
         + "be in it, or be named with `--code`. A round is a step, and by default each step is evaluated, saved and "
         + "ends with a gather. Without `training.steps`, the run has the app's number of rounds.",
       schema: .anyText, yaml: { $0.isFlowerApp ? $0.source.path.yamlScalar : nil }),
     .init(
       "server",
-      "For [a Flower app of scripts](../guides/flower.md#scripts): the one that calls `start_server` or "
+      "For [a Flower app of scripts](../flower.md#scripts): the one that calls `start_server` or "
         + "`start_simulation`, with its arguments, such as `server.py --rounds 3` or `-m app.server`.",
       schema: .anyText, yaml: { $0.source.scripts?.server.command.yamlScalar }),
     .init(
@@ -52,7 +52,7 @@ extension PythonModel: WorkloadKind, DataWorkload {
       "For a program that calls `byzsgd.join`: each worker runs it under `torchrun` with this number of ranks."),
     .init(
       "step_limit_ms", optional: \.options.stepLimitMilliseconds, .integer(in: ProgramOptions.stepLimits),
-      "A worker [restarts its program](../guides/failures.md#programs-that-fail) "
+      "A worker [restarts its program](../wrong-site.md#programs-that-fail) "
         + "if that computes one step for longer, and a node gives up an evaluation that takes longer. Each site "
         + "chooses its own limit. Default: none."),
   ]
@@ -65,14 +65,14 @@ extension PythonModel: WorkloadKind, DataWorkload {
       FlowerSettings.nodeKey,
       "For a Flower app: the `context.node_config` of all workers. The values `\"{index}\"` and `\"{count}\"` become "
         + "the worker's index and the number of workers. A worker with neither a `node_config` nor [data of its own]"
-        + "(../guides/flower.md#the-node-configuration) gets these as `partition-id` and `num-partitions`."),
+        + "(../flower.md#the-node-configuration) gets these as `partition-id` and `num-partitions`."),
     .flowerSettings(
       "roles",
       "For a Flower app: `trained`, `statistic` or `counter` for [arrays whose names do not show their role]"
-        + "(../guides/flower.md#statistics-and-counters), by name or by a pattern such as `\"*.mean\"`."),
+        + "(../flower.md#statistics-and-counters), by name or by a pattern such as `\"*.mean\"`."),
     .flowerSettings(
       "metric_names",
-      "For a Flower app: [its own names](../guides/flower.md#names-of-metrics) for the metrics `loss`, `accuracy`, "
+      "For a Flower app: [its own names](../flower.md#names-of-metrics) for the metrics `loss`, `accuracy`, "
         + "`train_loss` and `examples`."),
   ]
 
@@ -177,7 +177,7 @@ extension PythonDescription {
     ).inDigest { _, _ in [] },
     .init(
       "columns", \.names.columns, .list(of: .names, "a list of names").omitting([]), scope: .shared,
-      "For each table in an example, the [names of its columns](python-models.md#columns-and-classes)." + written
+      "For each table in an example, the [names of its columns](../your-model.md#columns-and-classes)." + written
     ).inDigestAsYAML,
     .init(
       "classes", \.names.classes, .classes, scope: .shared,

@@ -1,7 +1,7 @@
 // ByzPythonBridge runs a user's Python code: programs, Flower apps, aggregation rules and attacks. `PythonModel` is the
 // `Workload` of a program or an app. `PythonProgram` sends it requests and restarts it if it dies, and `PythonWorker`
 // and `PythonEvaluator` turn its answers into gradients and evaluations. `CustomFunctions` calls rules and attacks. The
-// other side is in Sources/Python, and Documentation/internals/program-protocol.md lists the messages.
+// other side is in Sources/Python, and Documentation/internals.md#a-node-and-its-program lists the messages.
 //
 // Python always runs in a separate process, a `PythonProcess`, which ends with this one. A file is passed to Python
 // only if `PermittedCode` allows it. `Confinement` runs a program that another site has proposed from a sealed copy,

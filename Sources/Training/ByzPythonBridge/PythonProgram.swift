@@ -7,7 +7,7 @@ import ByzText
 import ByzVectorStore
 import Foundation
 
-/// A user's Python program, in its own process. Documentation/internals/program-protocol.md has the protocol.
+/// A user's Python program, in its own process. Documentation/internals.md#a-node-and-its-program has the protocol.
 ///
 /// The process starts when it is needed, and restarts after it died. Results depend on each request alone.
 final class PythonProgram: @unchecked Sendable {  // Safe: everything that changes is behind the lock.
@@ -111,7 +111,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
         if let difference = description.difference(from: running.description) {
           let advice =
             "all nodes need the same model, whatever their arguments and data; see "
-            + "Documentation/reference/findings.md#errors-of-your-program"
+            + "Documentation/wrong-site.md#programs-that-fail"
           throw PythonError(program: path, problem: "\(difference); \(advice)")
         }
         if request.descent != nil, !running.process.descends {

@@ -137,7 +137,7 @@ final class PythonWorker {
     if run.isWeighted, sample.weight == nil, sample.trainingExamples == nil, previousStart == nil {
       sample.warnings.append(
         "it does not tell its number of training examples, so fedavg gives it the weight 1; see "
-          + "Documentation/reference/aggregation.md")
+          + "Documentation/rules.md")
     }
     sample.epsilon = answer.isEpsilonUnknown == true ? Double.nan : answer.epsilon
     sample.ledgerEpsilon = answer.ledgerEpsilon

@@ -90,7 +90,7 @@ import Testing
     #expect(run.misses(of: 3) + run.misses(of: 4) == 0)
   }
 
-  /// The times are those of the table `rounds` in worst-cases.md, for 100 steps of one second.
+  /// The times are those of the table `slow-workers` in Documentation/measurements.md, for 100 steps of one second.
   @Test(arguments: [
     ("faults.worker-6=silent", 135.0), ("simulation.worker_gradient_ms={worker-0: 3000}", 300),
     ("simulation.worker_gradient_ms={worker-0: 10000}", 135), ("faults.worker-5-6=straggle", 597),

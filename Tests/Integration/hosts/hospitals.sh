@@ -8,7 +8,7 @@ workers=(alpha ward lab delta)
 laptop=proxy
 declare -A names=([alpha]=alpha [cloud]=beta/cloud [ward]=beta/ward [rack]=gamma/rack [lab]=gamma/lab [delta]=delta)
 password=pass-$RANDOM$RANDOM
-guide=$root/Documentation/hosts/organisations.md
+guide=$root/Documentation/organisations.md
 steps=80
 
 make_hospitals() {
@@ -73,15 +73,17 @@ start_proxy() {
   wait_until 60 "the proxy listens" on ward bash -c 'exec 2>/dev/null 3<>/dev/tcp/proxy/3128'
 }
 
-# print_guide: the guide, with a line for each host that types a command. Hosts launch at the same time, so they do
-# that in the background, and then wait.
+# print_commands TEXT: the block of the guide's section on firewalls that has this text.
+print_commands() {
+  print_sections "$guide" "Behind a firewall" "When a link fails" |
+    awk -v RS= -v text="$1" '/^```/ && index($0, text)' | grep -v '^```'
+}
+
+# print_guide: the first part of the guide, with the commands that its section on firewalls replaces.
 print_guide() {
-  awk -v all="${hosts[*]}" -v workers="${workers[*]}" '
-    !/^(all|workers|[a-z]+,[a-z,]+)\$ / { print; next }
-    {
-      count = split($1 == "all$" ? all : $1 == "workers$" ? workers : substr($1, 1, length($1) - 1), names, /[ ,]/)
-      launches = $NF == "--launch"
-      for (i = 1; i <= count; i++) print names[i] substr($0, length($1)) (launches ? " &" : "")
-      for (i = 1; launches && i <= count; i++) print names[i] "$ wait"
-    }' "$guide"
+  print_commands 'byzsgd init' >"$work/init.txt"
+  print_commands 'byzsgd accept' >"$work/accept.txt"
+  print_sections "$guide" "Prepare each host" "Summarise the whole run" |
+    sed -e "/\$ byzsgd init/{N;r $work/init.txt" -e 'd}' -e "/ --site \$me /{r $work/accept.txt" -e 'd}' |
+    sed -E 's/^all(\$ (python3|byzsgd (evaluate|export|verify)))/workers\1/' | for_each_host "${workers[*]}"
 }

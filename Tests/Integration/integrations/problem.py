@@ -29,6 +29,6 @@ def distance(weights):
 def guide(text):
     """The code in the guide that contains the text."""
     root = f"{os.path.dirname(os.path.abspath(__file__))}/../../.."
-    with open(f"{root}/Documentation/guides/existing-systems.md") as page:
+    with open(f"{root}/Documentation/flower.md") as page:
         (code,) = (block for block in re.findall("```[a-z]+\n(.*?)```", page.read(), re.DOTALL) if text in block)
     return code

@@ -405,7 +405,7 @@ def test_hosts_get_the_app_over_ssh(project):
 
 def test_the_commands_of_the_guide_work(project):
     root = HERE.parents[2]
-    page = (root / "Documentation/guides/flower.md").read_text()
+    page = (root / "Documentation/flower.md").read_text()
     topology = (root / "topologies/examples/flower/flower.yaml").read_text()
     assert topology.partition("\n")[2] in page
     shutil.copytree(

@@ -512,8 +512,8 @@ def test_a_site_with_a_limit_sends_hosts_no_data(site):
 
 def test_the_guide(tmp_path):
     root = Path(__file__).parents[3]
-    guide = (root / "Documentation/guides/privacy.md").read_text()
-    previous_guide = (root / "Documentation/guides/own-models.md").read_text()
+    guide = (root / "Documentation/privacy.md").read_text()
+    previous_guide = (root / "Documentation/your-model.md").read_text()
     for name, text in re.findall(r"`([a-z-]+\.(?:py|yaml))`:\n\n```\w+\n(.*?)```", previous_guide + guide, re.S):
         (tmp_path / name).write_text(text)
     (tmp_path / "topologies").symlink_to(root / "topologies")

@@ -1,6 +1,6 @@
 """A node for tests of the Python package.
 
-It runs a program in another process, with the protocol in Documentation/internals/program-protocol.md.
+It runs a program in another process, with the protocol in Documentation/internals.md#a-node-and-its-program.
 """
 
 import contextlib

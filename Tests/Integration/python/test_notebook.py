@@ -1,4 +1,4 @@
-"""Executes the cells of Documentation/guides/notebook.ipynb, without Jupyter."""
+"""Executes the cells of Documentation/notebook.ipynb, without Jupyter."""
 
 import ast
 import json
@@ -12,7 +12,7 @@ ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."
 
 
 def cells():
-    with open(os.path.join(ROOT, "Documentation/guides/notebook.ipynb"), encoding="utf-8") as file:
+    with open(os.path.join(ROOT, "Documentation/notebook.ipynb"), encoding="utf-8") as file:
         return [cell for cell in json.load(file)["cells"] if cell["cell_type"] == "code"]
 
 

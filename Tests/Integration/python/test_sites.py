@@ -374,7 +374,7 @@ def test_without_a_sandbox_nothing_runs(loose, site):
     (site.home / "bin/bwrap").chmod(0o700)
     command = exchange_keys(site, "../loose/topology.yaml", site.home / "run.proposal", "beta")
     site.variables["PATH"] = f"{site.home}/bin:{os.environ['PATH']}"
-    assert re.search("no namespaces.*sandbox.md", site(command, 64))
+    assert re.search("no namespaces.*security.md", site(command, 64))
     site(f"{command} --no-sandbox")
 
 

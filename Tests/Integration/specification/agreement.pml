@@ -1,4 +1,18 @@
-// One slot of `InputAgreement`, with one Byzantine server. Documentation/concepts/specification.md explains the result.
+// One slot of `InputAgreement`, with one Byzantine server.
+//
+// If the honest servers' messages meet their deadlines, three properties hold:
+//
+// 1. All honest servers decide alike, with or without the relays.
+// 2. An honest server holds the decided vector, so that the others can fetch it.
+// 3. The slot does not stay empty if n - 2f honest servers have voted for one hash.
+//
+// The specification leaves out announcements, fetches, witnesses, convictions and clocks. It also omits two shortcuts:
+// a server adopts f + 1 equal decisions, and sends no relays if no server needs them. It says nothing about two
+// Byzantine servers.
+//
+// Two tests connect it to the code. `ExhaustiveAgreementTests` runs the real `InputAgreement` with four servers and one
+// slot against all of the attacker's votes and relays, and checks the same three properties. `InputAgreementTests`
+// tries random attacks and orders of messages, with four to nine servers.
 //
 // How to read Promela: `select` and `if` choose freely among their options, and Spin tries every choice. An option
 // begins with `::`, and can be chosen only if its first expression is true. An `inline` is a procedure. `atomic` and

@@ -1,5 +1,23 @@
-// The end of a run, as `Ending` and `GenerationAgreement` handle it. Documentation/concepts/specification.md explains
-// the result, and the head of agreement.pml how to read Promela. A `do` loop repeats a free choice among its options.
+// The end of a run, as `Ending` and `GenerationAgreement` handle it. The head of agreement.pml says how to read
+// Promela. A `do` loop repeats a free choice among its options.
+//
+// Two properties hold:
+//
+// 1. Every honest node gets a result, at the latest in the third generation. There is one exception: a node was cut off
+//    until all honest nodes with a result had exited. Then f + 1 honest servers have a result on their disks.
+// 2. All certificates of one generation are for the same model.
+//
+// Training, and the choice of a checkpoint to resume from, are a single step of the specification. It *assumes* that a
+// generation reaches its last step if all honest nodes take part, and that all honest servers then have the same model
+// if the whole generation was timely. It also assumes that a timely node gets a model that an honest peer offers before
+// that peer's `quorum.linger_ms` is over.
+//
+// These are left out, so that only the simulator and the tests with real processes cover them:
+//
+// - more than four servers, and honest workers that are in different states
+// - the deadline at which a node gives up, and whether a node that has a result exits
+// - lost disks, workers that leave, and the rule's memory
+// - runs without certificates
 //
 // There are four servers, of which one is Byzantine. Only honest nodes have state. One worker stands for all honest
 // workers. There are no messages either: a node acts on what its peers have said, as soon as that can have arrived.

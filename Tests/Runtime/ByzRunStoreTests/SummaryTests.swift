@@ -188,7 +188,7 @@ import Testing
   /// Names as the file has them, between backticks.
   @Test func thePageNamesEachField() throws {
     let page = try String(
-      contentsOfFile: "\(Repository.root)/Documentation/reference/output.md", encoding: .utf8)
+      contentsOfFile: "\(Repository.root)/Documentation/output.md", encoding: .utf8)
     let section = try #require(page.components(separatedBy: "\n## ").first { $0.hasPrefix("summary.json") })
     let run = build(try topology(), in: directory, launchedAt: 0)
     let parts: [Any] = [
@@ -199,7 +199,7 @@ import Testing
     #expect(fields.contains("modelsPerStep") && fields.contains("unusableExamples"))
     for field in fields {
       let name = field.map { $0.isUppercase ? "_\($0.lowercased())" : "\($0)" }.joined()
-      #expect(section.contains("`\(name)`"), "Documentation/reference/output.md does not explain \(name)")
+      #expect(section.contains("`\(name)`"), "Documentation/output.md does not explain \(name)")
     }
   }
 

@@ -297,7 +297,6 @@ private let reversed = FaultSpecification(name: "reversed")
 
 /// One worker is 190 ms late. Delta is 200 ms, and a step takes about 3 ms without this worker.
 @Suite struct LateWorkerTests {
-  /// `Documentation/concepts/paper.md` gives this number, too.
   @Test func aStepTakesUpToDeltaLonger() throws {
     let (result, occurrences) = watch(
       quadratic(

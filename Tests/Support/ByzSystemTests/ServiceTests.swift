@@ -18,7 +18,7 @@ import Testing
   }
 
   @Test func theReferenceHasTheSameTable() throws {
-    let page = try Repository.text(of: "Documentation/reference/output.md")
+    let page = try Repository.text(of: "Documentation/output.md")
     for (effect, word) in [(RestartEffect.useless, "no"), (.unknown, "perhaps"), (.helpful, "yes")] {
       for status in effect.failureStatuses { #expect(page.contains("\n| \(status) | \(word) |")) }
     }

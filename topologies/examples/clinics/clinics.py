@@ -1,4 +1,4 @@
-"""Logistic regression on MNIST in NumPy, for sites that pretend to be slow. Documentation/guides/consortium.md uses it.
+"""Logistic regression on MNIST in NumPy, for sites that pretend to be slow. Documentation/slow-sites.md uses it.
 
 A full batch takes 100 ms. With SLOWDOWN=10 in the environment, it takes the last worker ten times as long.
 """

@@ -1,5 +1,5 @@
 # Eight sites whose steps take 100 ms. With SLOWDOWN=10 in the environment, the last one is ten times as slow.
-# Documentation/guides/slow-sites.md explains it.
+# Documentation/slow-sites.md explains it.
 name: clinics
 model: {python: clinics.py}
 data: {path: ../../../Datasets/mnist}

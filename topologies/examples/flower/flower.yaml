@@ -1,4 +1,4 @@
-# A Flower app of the Message API, without its trusted server. Documentation/guides/flower.md explains it.
+# A Flower app of the Message API, without its trusted server. Documentation/flower.md explains it.
 model:
   flower: flower-app
   run_config: {num-server-rounds: 10}

@@ -1,4 +1,4 @@
-# Your own model in Swift. One server and one worker are Byzantine. Documentation/guides/swift.md explains it.
+# Your own model in Swift. One server and one worker are Byzantine. Documentation/your-model.md explains it.
 # The data are synthetic: price = 3 + 0.8 area - 0.3 age - 0.5 distance, plus noise with a variance of 0.01.
 model: {swift: houses}
 data: {path: data}

@@ -1,5 +1,5 @@
 # Image classification with images.py, whose arguments choose the data set and the network. This file trains on MNIST.
-# One server and two workers are Byzantine. Documentation/measurements/images.md shows the other choices, and results.
+# One server and two workers are Byzantine. images.py has the other choices.
 name: images
 seed: 1
 model: {python: images.py}

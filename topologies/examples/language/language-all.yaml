@@ -1,5 +1,5 @@
 # All 82 million parameters of a pretrained language model. One server and two workers are Byzantine.
-# Documentation/guides/language-models.md explains it.
+# Documentation/slow-sites.md#train-adapters explains it.
 name: language-all
 seed: 1
 model: {python: language.py, arguments: [--all]}

@@ -1,5 +1,5 @@
 # Adapters for a pretrained language model; language.py has them. One server and two workers are Byzantine.
-# Documentation/guides/language-models.md explains it.
+# Documentation/slow-sites.md#train-adapters explains it.
 name: language
 seed: 1
 model: {python: language.py}

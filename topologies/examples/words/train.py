@@ -1,6 +1,6 @@
 """Learns which words of a sentence are friendly, with NumPy.
 
-It shows a program of several files: Documentation/hosts/programs.md.
+It shows a program of several files: Documentation/hosts.md#your-program-on-hosts.
 """
 
 import model

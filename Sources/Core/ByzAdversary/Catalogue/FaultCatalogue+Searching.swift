@@ -315,7 +315,7 @@ extension FaultCatalogue {
         "It raises the target's margin on inputs with a trigger, and lowers it on the same inputs without. Honest "
         + "workers have no such inputs, so they do not undo that. The trigger makes pixels lighter and darker, as "
         + "on a chequerboard, unless your program has its own. A tuned trigger of the default size often fools a "
-        + "model even without an attack; see Documentation/measurements/price-of-defence.md. "
+        + "model even without an attack. "
         + "The worker scales the result to what the rule lets through (constrain-and-scale).",
       direction: "of its momentum on these batches",
       source:

@@ -22,25 +22,25 @@ extension FaultCatalogue {
       title: "Equivocation and other lies",
       introduction: """
         A node *equivocates* if it sends different vectors to nodes that should all get the same. \
-        [Signatures](../concepts/protocol.md#signed-vectors) expose that, so some of these faults attack the signatures.
+        [Signatures](../protocol.md#signed-vectors) expose that, so some of these faults attack the signatures.
         """, faults: equivocations + [FalseIncrements.description]),
     FaultGroup(
       title: "Attacks on the servers' agreement",
       introduction: """
-        Servers [agree on the inputs](../concepts/protocol.md#agreed-inputs) of each step. These faults attack that \
+        Servers [agree on the inputs](../protocol.md#agreed-inputs) of each step. These faults attack that \
         agreement and its waits, and change no vector. Name one after an attack that does, as in \
         `split-growth + false-votes`.
         """, faults: agreements + waits),
     FaultGroup(
       title: "Attacks on recovery after restarts",
       introduction: """
-        After many restarts, the servers agree on a checkpoint and begin [a new generation](../guides/resuming.md) \
+        After many restarts, the servers agree on a checkpoint and begin [a new generation](../resuming.md) \
         from it. These faults try to prevent or to abuse that.
         """, faults: recoveries),
     FaultGroup(
       title: "Attacks of servers on synchronous runs",
       introduction: """
-        In a [synchronous run](../concepts/paper.md#synchronous-runs), a worker takes the model of a single server, \
+        In a [synchronous run](../protocol.md#synchronous-runs), a worker takes the model of a single server, \
         and checks it. These faults test those checks.
         """, faults: pulls),
     FaultGroup(
@@ -54,11 +54,11 @@ extension FaultCatalogue {
       introduction: """
         The strongest attacks that we know are in this group. All but `wedge` and `false-shares` choose a harmful \
         direction, and [search](#accomplices) for the strongest vector in it that the run's rule lets through. \
-        [`byzsgd attack`](../guides/attacks.md) finds the worst one for your model.
+        [`byzsgd attack`](../experiments.md#find-the-worst-attack-on-your-model) finds the worst one for your model.
         """, faults: searching + [wedge, FalseShares.description]),
     FaultGroup(
       title: "Your own attack",
-      introduction: "[The guide to your own rules and attacks](../guides/own-rules.md) has an example.",
+      introduction: "[Experiments](../experiments.md#your-own-rules-and-attacks) has an example.",
       faults: [custom]),
     FaultGroup(
       title: "Attacks by silence",

@@ -1,6 +1,6 @@
 extension Guarantee {
-  /// The guarantee of averaging the `selected` inputs with the smallest scores of ``Krum``, proven in
-  /// Documentation/concepts/guarantees.md.
+  /// The guarantee of averaging the `selected` inputs with the smallest scores of ``Krum``. That rule and
+  /// ``MultiKrum`` have the proofs.
   static func ofKrum(inputs count: Int, tolerating f: Int, selecting selected: Int) -> Guarantee {
     // Of a selected input and the c neighbours in its score, at least t are honest. m inputs are selected.
     let h = Double(count - f)

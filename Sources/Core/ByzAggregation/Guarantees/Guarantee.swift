@@ -41,8 +41,21 @@ public struct Guarantee: Hashable, Sendable {
   /// inputs. The bound holds for any choice of these, since an attacker that controls delays can choose them.
   ///
   /// The ratio is that of El-Mhamdi, Guerraoui and Rouault, "Distributed Momentum for Byzantine-resilient Stochastic
-  /// Gradient Descent", ICLR 2021, section 2.2. Documentation/concepts/guarantees.md has the proof and an example.
+  /// Gradient Descent", ICLR 2021, section 2.2.
   package func varianceToNorm(of honest: Int, arriving: Int) -> Double? {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // Let M be the mean of all H honest vectors, and s^2 their variance. Let S be h of them that arrive, and
+    // a = |m - M|.
+    //
+    // 1. The mean of the other H - h is a h / (H - h) away from M. So H s^2 >= h V + h a^2 + h^2 a^2 / (H - h), which
+    //    is V + a^2 H / (H - h) <= s^2 H / h.
+    // 2. By Cauchy and Schwarz (for H = h, a = 0)
+    //
+    //        |F - M|^2 <= (sqrt(kappa V) + a)^2 <= (kappa + (H - h) / H) (V + a^2 H / (H - h))
+    //                  <= ((kappa + 1) H / h - 1) s^2
+    //
+    // 3. If the last expression is below |M|^2, F is nearer to M than 0 is, and so less than 90 degrees away from it.
     kappa.map { 1 / (($0 + 1) * Double(honest) / Double(arriving) - 1).squareRoot() }
   }
 }

@@ -24,9 +24,16 @@ public struct AdaptiveRobustClipping: PreAggregation {
   public init() {}
 
   /// Adds at most k / (n - f) to the following rule's lambda, and k / (n - f - k) to its kappa.
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "ARC".
   public func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // Adaptive robust clipping shortens the k longest inputs to the length of the next one. Let y_i be the clipped x_i,
+    // let e_i = x_i - y_i, and let V_y and V_e be their variances over S.
+    //
+    // 1. Clipping is a projection on a ball: it brings no two vectors further apart, and V >= V_y + V_e.
+    // 2. At most k of S are clipped, each by at most D, since one of S is not clipped. So |mean of e| <= k D / h, and
+    //    by the subset lemma, |mean of e|^2 <= V_e k / (h - k).
+    // 3. By Cauchy and Schwarz (sqrt(kappa V_y) + sqrt(V_e k / (h - k)))^2 <= (kappa + k / (h - k)) (V_y + V_e).
     let h = Double(count - f)
     let k = Double(clippedCount(of: count, tolerating: f))
     return .derived(

@@ -39,9 +39,14 @@ public struct Bucketing: PreAggregation {
 
   /// Turns the following rule's kappa into (kappa + 1) (n - f) / ((B - f) r), for B buckets of at least r inputs.
   /// Lambda follows from that.
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "Bucketing".
   public func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // Bucketing divides the inputs into B buckets of at least r, and passes their means to the rule.
+    //
+    // 1. At least B - f buckets hold only vectors of S.
+    // 2. Over B - f of these, the mean of |mean of the bucket - m|^2 is at most h V / ((B - f) r).
+    // 3. The last step of the proof for NNM then gives kappa.
     // The smallest bucket gives its inputs the largest weights. It can consist of honest ones.
     let smallest = Double(count % size == 0 ? size : count % size)
     let honest = Double(outputs(of: count) - f)

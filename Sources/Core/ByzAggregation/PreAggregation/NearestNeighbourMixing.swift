@@ -22,9 +22,16 @@ public struct NearestNeighbourMixing: PreAggregation {
 
   /// Turns the following rule's lambda into at most 2f (1 + 2 lambda) / (n - f), and its kappa into at most
   /// 8f (kappa + 1) / (n - f).
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "NNM".
   public func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // Nearest-neighbour mixing replaces each x_i by y_i, the mean of the h inputs nearest to it.
+    //
+    // 1. y_i - m = (1 / h) (the sum of what is mixed and not in S, less that of what is in S and not mixed). These form
+    //    at most f pairs, each no further apart than 2 |x_k - x_i| with k of S.
+    // 2. So |y_i - m| <= 2 f D / h, and on average over S |y_i - m|^2 <= (4 f / h^2) (2 h V).
+    // 3. |F - m| <= |F - mean of y| + |mean of y - m|, and (sqrt(kappa a) + sqrt(b))^2 <= (kappa + 1) (a + b). Here a
+    //    is the variance of the y_i over S, and b the squared distance of their mean from m.
     let h = Double(count - f)
     let byzantine = Double(f)
     return .derived(

@@ -37,9 +37,19 @@ public struct Bulyan: AggregationRule {
 
   /// The bounds of the final averaging around the median, or 0 for f = 0. They ignore the selection by Krum, and are
   /// far from tight.
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "Bulyan".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // The rule selects n - 2f inputs. In each coordinate, it averages the b = n - 4f of them that are nearest to their
+    // median z. Let d = 1 and p = ceil((n - 2f) / 2) - f.
+    //
+    // 1. At least half of the selected, rounded up, are not below z, p of them in S; as many are not above z. So z lies
+    //    between means of p values of S.
+    // 2. At least n - 3f of the selected are in S, and b = n - 4f are averaged. So each averaged v outside S can be
+    //    paired with a y of S that was selected and not averaged, and |v - z| <= |y - z|.
+    // 3. Hence |v - m| <= |y - m| + 2 |z - m|, and |v - m| <= |y - z| + |z - m| <= D + D (h - 1) / h.
+    // 4. Over the averaged and paired values of S, b in all, the mean of |y - m| is at most sqrt(h V / b), and at most
+    //    D (h - 1) / h.
     if f == 0 { return .ofPlainAverage }
     // Of the n - 2f selected values, n - 4f are averaged. The median is between means of p honest values.
     let h = Double(count - f)

@@ -22,9 +22,15 @@ public struct CoordinatewiseMedian: MixingRule {
   public init() {}
 
   /// Kappa is at most (ceil(n / 2) - 1) / (floor(n / 2) + 1 - f). Lambda also depends on `dimension`.
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "Median".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // Let d = 1 and p = floor(n/2) + 1 - f.
+    //
+    // 1. For an odd n, at least p values of S are not below the median, so it is at most the mean of the p highest. For
+    //    an even n, it is at most the mean of the p-th and the (p - 1)-th highest, which gives the same bound.
+    // 2. Likewise, the median is at least the mean of the p lowest values of S.
+    // 3. The subset lemma with t = p gives both coefficients.
     let factor = Guarantee.dimensionFactor(inputs: count, tolerating: f, dimension: dimension)
     return .derived(
       inputs: count, tolerating: f, lambda: Double((count + 1) / 2 - 1) / Double(count - f) * factor,

@@ -47,9 +47,27 @@ public struct CovarianceFilter: AggregationRule {
   public var isotropicPart: (any AggregationRule)? { self }
 
   /// Kappa is ((2 + sqrt(2)) sqrt(f (n - f)) / (n - 2f) + sqrt(f / (n - 2f)))^2, and lambda follows from it.
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "CAF".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // The rule repeatedly lowers the weights of inputs that lie far out in the direction of the largest variance. Here,
+    // c_i are the weights, w_S and w_B their sums inside and outside S, W = w_S + w_B, and rho = w_B / w_S. l is the
+    // largest eigenvalue of the weighted covariance, u its eigenvector, and sigma the largest eigenvalue of S's
+    // covariance. The q_i = c_i (u . (x_i - mean))^2 add up to W l, and each iteration lowers c_i in proportion to q_i.
+    // Note that sigma <= V.
+    //
+    // 1. Inside S the q_i add up to at most h sigma (around S's own weighted mean) plus rho times those outside (the
+    //    two means balance): to at most (h sigma + rho W l) / (1 + rho).
+    // 2. While l > 2 h sigma / (n - 2f), this is less than half of W l, because (1 - rho) W >= w_S - w_B >= n - 2f. An
+    //    iteration then takes less weight from S than from the rest. So w_S - w_B does not fall, and w_S stays above
+    //    n - 2f.
+    // 3. So there is a first iteration with l <= 2 h sigma / (n - 2f) before the weights are used up. The returned mean
+    //    is of that iteration or a later one with a smaller l, and at least n - 2f of all weight is left there.
+    // 4. The subset lemma bounds three distances, whose sum gives kappa:
+    //    - from the returned mean to the mean of that first iteration, between which the weights lose at most 2f:
+    //      2 sqrt(f h sigma) / (n - 2f);
+    //    - from there to the mean of S with the same weights: sqrt(2 f h sigma) / (n - 2f);
+    //    - from there to m: sqrt(f sigma / (n - 2f)).
     if f == 0 { return .ofPlainAverage }
     let h = Double(count - f)
     let rest = Double(count - 2 * f)

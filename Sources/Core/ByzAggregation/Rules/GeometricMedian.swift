@@ -70,9 +70,22 @@ public struct GeometricMedian: MixingRule {
   /// 2 (n - f) / (n - 2f).
   ///
   /// There are none if `smoothing` or `tolerance` exceeds 0.001, or if `iterations` is below 100.
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "Geometric median".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // The rule returns the point with the smallest sum of distances to the inputs. Its lambda follows from Minsker's
+    // lemma ("Geometric median and robust estimation in Banach spaces", Bernoulli 2015, lemma 2.1) with the centre m
+    // and the radius D (h - 1) / h, within which S lies.
+    //
+    // For kappa, let r = |F - m|, let w be the unit vector from F to m, g_i that from F to x_i, and
+    // v_i = |x_i - m|^2 / r^2.
+    //
+    // 1. The sum of all g_i is zero (an input at F itself counts with some vector no longer than 1). So the sum of
+    //    g_i . w over S is at most f.
+    // 2. g_i . w >= 1 - 2 v_i: if v_i < 1 it is at least sqrt(1 - v_i), else at least -1. So h - 2 h V / r^2 <= f.
+    //
+    // This is for the exact median. `check --all` states it for parameters that end near it: at least 100 `iterations`,
+    // `smoothing` and `tolerance` at most 1e-3.
     guard smoothing <= 1e-3, tolerance <= 1e-3, iterations >= 100 else {
       return Guarantee(remark: "with these parameters, it can end far from the median")
     }

@@ -106,8 +106,32 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
   /// follows from it. Both are 0 for f = 0.
   ///
   /// With a memory, they refer to the honest inputs' variance in recent steps, if that is larger than the present one.
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "Guarded MDA".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // The rule clamps each coordinate between the (f + 1)-th smallest and the (f + 1)-th largest input, which gives b.
+    // It then adds an allowance z, which depends on earlier steps. Let V_t be the variance of the honest inputs in
+    // tensor t. Let W_t be its running mean over the steps in which a worker has taken part, for the honest worker with
+    // the largest such mean. The *recent variance* W is the sum of the W_t.
+    //
+    // 1. In each coordinate, f + 1 inputs are at least b, and f + 1 are at most b. S lacks only f inputs, so b is
+    //    within the range of S.
+    // 2. None of h numbers is further from their mean than sqrt(h - 1) standard deviations (Samuelson's inequality).
+    //    The sum over the coordinates gives |b - m|^2 <= (h - 1) V.
+    // 3. By 1, an honest input differs from b by at most the range of S, whose square is at most 2h times the variance
+    //    in that coordinate. So an honest worker's squared usual distance in tensor t is at most 2h W_t.
+    // 4. The (f + 1)-th largest usual distance is at most an honest worker's. So z has a length of at most 0.1 sqrt(2h
+    //    W_t) in tensor t, and |z| <= 0.1 sqrt(2h W).
+    //
+    // Together, |F - m| <= sqrt((h - 1) V) + 0.1 sqrt(2h W), whatever attackers have sent in this step or before. If
+    // the number of honest inputs varies, h in the second term is its maximum.
+    //
+    // This kappa therefore holds with the larger of V and W in place of V. So does lambda, with D^2 at least 2h W
+    // / (h - 1). In a server's first step, and after a restart, W is V. After the honest inputs have come closer
+    // together, W follows with a half-life of 34 steps.
+    //
+    // For 7 inputs with f = 2, kappa is 5.4, and MDA's is 4.3. For a small f among many inputs, the bound is much
+    // weaker than MDA's. That the memory reduces the harm of a whole run is measured, not proven.
     if f == 0 { return .ofPlainAverage }
     let honest = Double(count - f)
     let root = (honest - 1).squareRoot() + GuardedStep.allowance * (2 * honest).squareRoot()

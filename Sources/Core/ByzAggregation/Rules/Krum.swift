@@ -28,9 +28,18 @@ public struct Krum: SelectingRule {
   }
 
   /// The bounds that follow from the selected input having the smallest score. They do not depend on `dimension`.
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "Krum".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // An input's *score* is the sum of its squared distances to its c = n - f - 2 nearest others. The rule returns the
+    // input k with the smallest score. Let T be the vectors of S among k and these neighbours. There are at least
+    // t = c - f + 1 = n - 2f - 1 of them.
+    //
+    // 1. The score of k is at most any other score. So it is at most c D^2, and at most the mean over i in S of
+    //    c / (h - 1) times the sum of |x_i - x_j|^2 over S, which is 2 h V c / (h - 1).
+    // 2. The score of k is at least t |x_k - mean of T|^2. Together with 1, that bounds the distance from x_k to the
+    //    mean of T.
+    // 3. The subset lemma bounds the distance from there to m.
     .ofKrum(inputs: count, tolerating: f, selecting: 1)
   }
 

@@ -29,9 +29,8 @@ public struct MeanAroundMedian: MixingRule {
 
   /// The bounds of averaging the n - f values nearest to the median, or 0 for f = 0. For d = 1, lambda is at most
   /// 2f / (n - f).
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "Meamed and Phocas".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // `Guarantee.ofNearest` has the proof.
     if f == 0 { return .ofPlainAverage }
     return .ofNearest(
       inputs: count, tolerating: f, dimension: dimension,

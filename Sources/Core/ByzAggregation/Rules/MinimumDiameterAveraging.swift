@@ -40,9 +40,18 @@ public struct MinimumDiameterAveraging: SelectingRule {
 
   /// Lambda is at most 2f / (n - f), as in Farhadkhani et al. (2022). Kappa is at most
   /// (f sqrt(2 / (n - f)) + sqrt(f / (n - 2f)))^2.
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "MDA".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // The rule averages the h inputs with the smallest diameter.
+    //
+    // 1. S is one of the candidates, so the chosen set has a diameter of at most D.
+    // 2. Each of the two sets lacks only f inputs, so they share a set C of at least n - 2f >= 1 vectors.
+    // 3. Pair the vectors that are only in one set with those only in the other. There are at most f pairs, and both
+    //    vectors of a pair are within D of any vector of C. So |F - m| <= 2 f D / h, which gives lambda.
+    // 4. At most f chosen vectors are outside C, each within D <= sqrt(2 h V) of all of C. So |F - mean of C| <= f
+    //    sqrt(2 / h) sqrt(V).
+    // 5. By the subset lemma, |mean of C - m| <= sqrt(V f / (n - 2f)). Adding this to 4 gives kappa.
     if f == 0 { return .ofPlainAverage }
     let h = Double(count - f)
     let byzantine = Double(f)

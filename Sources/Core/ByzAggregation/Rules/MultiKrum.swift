@@ -38,9 +38,26 @@ public struct MultiKrum: SelectingRule {
   }
 
   /// The bounds of ``Krum``, or smaller ones if many inputs are averaged.
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "Multi-Krum".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift, and c and t as in that for `Krum`:
+    //
+    // The rule averages the m' <= h - 2 inputs with the smallest scores. Krum's coefficients hold for any m': no kept
+    // score is above that of an input of S that is not kept, so none is above c D^2, and their mean is not above the
+    // mean over S.
+    //
+    // If many inputs are kept, smaller coefficients follow. With b for the number of kept inputs outside S, they are
+    // the largest over b <= f of
+    //
+    //     lambda: (b (sqrt(c / t) + (h - t) / h) + (m' - b) (h - m' + b) / h) / m'
+    //     kappa:  ((b (sqrt(c h (1 + h / (h - m' + b)) / ((h - 1) t)) + sqrt((h - t) / t))
+    //              + sqrt((m' - b) (h - m' + b))) / m')^2
+    //
+    // 1. h - m' + b inputs of S are not kept. The score of a kept one is at most their mean score, so at most
+    //    c / (h - 1) h V (1 + h / (h - m' + b)). This bounds the b inputs as for Krum.
+    // 2. The sum of x_i - m over the kept inputs of S is at most sqrt((m' - b) (h - m' + b) V), and at most
+    //    (m' - b) (h - m' + b) D / h.
+    //
+    // With f = 0 this also improves Krum's own coefficients (m' = 1).
     .ofKrum(inputs: count, tolerating: f, selecting: keep ?? count - f - 2)
   }
 

@@ -26,9 +26,8 @@ public struct Phocas: MixingRule {
   public init() {}
 
   /// Kappa is at most 4f / (n - 2f). For d = 1, lambda is at most 2f / (n - f).
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "Meamed and Phocas".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // `Guarantee.ofNearest` has the proof.
     if f == 0 { return .ofPlainAverage }
     return .ofNearest(
       inputs: count, tolerating: f, dimension: dimension, centreKappa: Double(f) / Double(count - 2 * f))

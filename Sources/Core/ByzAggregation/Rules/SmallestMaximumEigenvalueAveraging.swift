@@ -58,9 +58,14 @@ public struct SmallestMaximumEigenvalueAveraging: SelectingRule {
   }
 
   /// Kappa is 4f / (n - 2f), and lambda follows from it.
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "SMEA".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // The rule averages the h inputs whose largest variance in any direction is the smallest.
+    //
+    // 1. S is one of the candidates, so in every direction, both S and the chosen set have a variance of at most V.
+    // 2. The two sets share at least n - 2f inputs. By the subset lemma in the direction of F - m, the mean of these is
+    //    within sqrt(V f / (n - 2f)) of both F and m. So |F - m|^2 <= 4 V f / (n - 2f).
     if f == 0 { return .ofPlainAverage }
     return .derived(
       inputs: count, tolerating: f, kappa: 4 * Double(f) / Double(count - 2 * f),

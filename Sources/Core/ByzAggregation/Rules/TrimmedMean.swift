@@ -25,9 +25,14 @@ public struct TrimmedMean: MixingRule {
   public init() {}
 
   /// Kappa is f / (n - 2f), the smallest that any rule can have. For d = 1, lambda is at most f / (n - f).
-  ///
-  /// The proof is in `Documentation/concepts/guarantees.md`, under "Trimmed mean".
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+    // The proof, with the symbols of Guarantee+Derived.swift:
+    //
+    // The rule drops the f lowest and the f highest values. Let d = 1, and let y_1 <= ... <= y_h be the values of S.
+    //
+    // 1. Only f inputs are outside S, so the k-th smallest input lies between y_(k-f) and y_k.
+    // 2. Hence F lies between the mean of the lowest h - f values of S, and that of the highest h - f.
+    // 3. The subset lemma with t = h - f = n - 2f gives both coefficients.
     if f == 0 { return .ofPlainAverage }
     let factor = Guarantee.dimensionFactor(inputs: count, tolerating: f, dimension: dimension)
     return .derived(

@@ -1,6 +1,6 @@
 import ByzNumerics
 
-/// A timer of one agreement. `Documentation/concepts/protocol.md` has the table of all waits.
+/// A timer of one agreement. `Waits` lists all waits.
 package enum AgreementTimer: Hashable, Sendable {
   /// The deadline of a round. Round 0 is that of the votes.
   case round(Int)

@@ -15,7 +15,31 @@
 /// 7. f + 1 equal decisions of others are the decision, too.
 ///
 /// If the honest servers' messages meet their deadlines, all of them decide alike, on a quorum of vectors that honest
-/// servers hold. `Documentation/concepts/protocol.md` has the argument.
+/// servers hold. This is the argument, with t for tau:
+///
+/// 1. Honest servers reach the same decision. A server starts its wait of Delta when it has n - f votes. At least f + 1
+///    of these are honest, so all honest servers vote within Delta / 2, and their votes arrive in time. A further round
+///    of relays gets 2 Delta more. Since n > 3f, the relays then give all honest servers the same list of votes, in
+///    which the honest votes are unchanged. A decision without relays is the same: of c equal votes, at least t are
+///    honest, and fewer than t servers remain for any other hash.
+/// 2. The decision has a quorum. The first honest server that votes has seen a quorum of slots with n - f equal
+///    announcements. In each, n - 2f >= t are honest. A filled slot never changes, so these servers vote for that hash.
+/// 3. Every decided vector can be fetched. It has t > f votes, so an honest server holds it. Of the f + 1 servers that
+///    are asked, one is honest.
+/// 4. Prompt honest workers are in the decision. The honest servers of point 2 have announced only after their grace
+///    periods, so at least t votes have the worker's hash if these periods are long enough. No honest worker begins
+///    before n - 2f honest servers have decided. One message later, the farthest honest server has the decision, too,
+///    and one more brings its model to the workers. So attackers can delay a worker by a round trip, which the grace
+///    period includes. They can add a fetch only by a *dispute*, in which votes differ, and the next grace period is
+///    then longer still.
+/// 5. Late messages do not weaken the rule's bounds. Each decided hash still has an honest vote, so an honest worker's
+///    slot holds its true momentum or nothing. A server *gives up* if the decision lacks a quorum, or if the decision
+///    or a fetched vector does not arrive within a fixed time after the votes. It then uses its own quorum. Either way,
+///    the rule gets a quorum of vectors from distinct workers, which is all that its bounds need.
+///
+/// The votes begin once a quorum of workers has sent identical momentums to all servers. If more than f_w workers fail,
+/// that may never happen, and the run stalls as it does when they are silent. In a gather, a server votes after a
+/// timeout anyway.
 ///
 /// Source of the relays: Pease, Shostak and Lamport, "Reaching Agreement in the Presence of Faults", JACM 1980.
 struct InputAgreement {

@@ -36,7 +36,7 @@ extension FieldDeclaration<TrainingParameters> {
   static var bestBy: Self {
     FieldDeclaration(
       "best_by", scope: .shared,
-      "The metric that decides which [model is the best](output.md#the-best-model): `loss`, `accuracy`, or another "
+      "The metric that decides which [model is the best](../results.md#the-best-model): `loss`, `accuracy`, or another "
         + "metric with its direction, such as `max:f1` or `min:error`.",
       schema: .either(.choice(of: ["accuracy", "loss"]), ["type": "string", "pattern": "^(min|max):.+$"]),
       yaml: { "\($0.bestBy)".yamlScalar },

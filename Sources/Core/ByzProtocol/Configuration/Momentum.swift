@@ -54,7 +54,7 @@ package struct Momentum: Hashable, Sendable, Encodable {
   /// The default coefficient of the dampened form at workers, in a run of `steps` steps.
   ///
   /// The momentum then averages over about a fifteenth of the run, and over at most ten steps. A longer average would
-  /// still hold the first gradients when a short run ends. Documentation/measurements/worst-cases.md has the evidence.
+  /// still hold the first gradients when a short run ends. The grid `short-runs` measures that.
   package static func defaultCoefficient(steps: Int) -> Double {
     let hundredths = (100 - 1500 / Double(steps)).rounded()
     return min(Self.default.coefficient, max(0.3, hundredths / 100))
@@ -71,7 +71,7 @@ extension FieldDeclaration<TrainingParameters> {
         + "is short for the `coefficient` b. The form `dampened` computes `m = b m + (1 - b) g`, and `classical` "
         + "computes `m = b m + g`. `nesterov` does the latter, but uses `g + b m`. `at: server` averages only after "
         + "the aggregation, as FedAvgM does. So do the forms `adam` and `yogi`, which are "
-        + "[FedAdam and FedYogi](../guides/language-models.md#adam-and-yogi-at-the-servers), with `beta_2` (default "
+        + "[FedAdam and FedYogi](../slow-sites.md#optimizers-at-the-servers), with `beta_2` (default "
         + "0.99) and `tau` (default 0.001). `at: none` turns momentum off, which is the default for programs with "
         + "their own optimizer. With the dampened form at workers, a run of fewer than 150 steps has a smaller "
         + "default coefficient: `1 - 15 / steps`, and at least 0.3.",

@@ -49,7 +49,7 @@ extension FieldDeclaration<TrainingParameters> {
     }
     return FieldDeclaration(
       "privacy", optional: \.privacy, form, scope: .shared,
-      "Turns on [differential privacy](../guides/privacy.md) (DP-SGD) for a program that calls `byzsgd.train`. "
+      "Turns on [differential privacy](../privacy.md) (DP-SGD) for a program that calls `byzsgd.train`. "
         + "Workers clip each example's gradient to the norm `clip`, and add noise. Set either `epsilon`, the budget "
         + "of the whole run, or `noise`, the noise multiplier. `delta` (default 1e-5) is the probability that the "
         + "bound fails. `reserve` (default 0.35) is the share of the steps that can be repeated after restarts "

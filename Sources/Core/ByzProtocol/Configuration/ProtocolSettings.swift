@@ -57,11 +57,11 @@ package struct ProtocolSettings: Hashable, Sendable {
       "grace_ms", \.graceMilliseconds, in: 0...maxGraceMilliseconds,
       "The upper limit of the grace period, by default 30 days. The period itself is a share of the time that the "
         + "step has taken: `grace_share` for momentums and an eighth for models, with "
-        + "[some additions](../concepts/protocol.md#the-waits)."),
+        + "[some additions](../protocol.md#the-waits)."),
     .number(
       "grace_share", \.graceShare, in: NumberBounds(0...maxGraceShare, description: "a number from 0 to 100"),
       hasFixedDefault: false,
-      "How long a server waits for [slower workers](../guides/slow-sites.md#slow-workers), as a multiple of the time "
+      "How long a server waits for [slower workers](../slow-sites.md#slow-workers), as a multiple of the time "
         + "until its quorum was complete. Without them, the rule protects less. A larger value admits slower workers, "
         + "and lets Byzantine ones prolong each step further. Default: 4. It is 0.25 with `protocol: paper`, and for "
         + "several servers that neither vote nor gather in every step."),
@@ -79,7 +79,7 @@ package struct ProtocolSettings: Hashable, Sendable {
         + "four times this. Where steps take longer than this and 250 ms, a node waits for about a step instead."),
     .integer(
       "linger_ms", \.lingerMilliseconds, in: 0...maxWait,
-      "How long a node [serves the final model](../concepts/protocol.md#the-end-of-a-run) to peers that lack it. The "
+      "How long a node [serves the final model](../protocol.md#the-end-of-a-run) to peers that lack it. The "
         + "default of ten minutes lets a host reboot. A launcher that has all nodes has a default of 15 seconds."),
     .integer(
       "retained_steps", \.retainedSteps, in: 2...1000, scope: .shared,
@@ -88,7 +88,7 @@ package struct ProtocolSettings: Hashable, Sendable {
       "memory_check_every", \.memoryCheckEvery, in: 1...NumberBounds.maxValue / 10, scope: .shared,
       hasFixedDefault: false,
       "In agreed runs, the number of steps after which servers compare what their aggregation rule remembers. They "
-        + "[clear it](../concepts/protocol.md#the-rules-memory) if honest ones differ. Default: 100 from 500 steps on, "
+        + "[clear it](../protocol.md#the-rules-memory) if honest ones differ. Default: 100 from 500 steps on, "
         + "and otherwise a fiftieth of the steps, at least 1."),
   ]
 
@@ -101,7 +101,7 @@ package struct ProtocolSettings: Hashable, Sendable {
         + "more. With `training.privacy`, it is also at most a fifth of the steps that its `reserve` pays for."),
     .integer(
       "keep_best", \.keptBestModels, in: 0...100, scope: .shared,
-      "The number of its [best models](output.md#the-best-model) that each server keeps for `byzsgd export --best`; 0 "
-        + "for none."),
+      "The number of its [best models](../results.md#the-best-model) that each server keeps for "
+        + "`byzsgd export --best`; 0 for none."),
   ]
 }

@@ -45,7 +45,7 @@ extension FieldDeclaration<TrainingParameters> {
   static var publicExamples: FieldDeclaration {
     FieldDeclaration(
       "public_examples", scope: .shared,
-      "[Examples of every class](../guides/non-iid-data.md#share-a-few-public-examples) that each worker adds to its "
+      "[Examples of every class](../non-iid-data.md#share-a-few-public-examples) that each worker adds to its "
         + "own, which protects sites with very different classes. A number, such as 100, draws them from the training "
         + "set that `data.partition` divides. Real sites name a file in the program's directory instead, which "
         + "`public=` of `byzsgd.train` reads.",

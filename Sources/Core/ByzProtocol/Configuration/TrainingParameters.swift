@@ -124,7 +124,7 @@ extension TrainingParameters {
   fileprivate static let maxLocalSteps = 10_000
 
   /// The default of `gatherEvery` where a Byzantine server can show each worker another model without being convicted.
-  /// Documentation/measurements/worst-cases.md has the measurements that led to it.
+  /// Documentation/measurements.md#colluding-servers has the measurements that led to it.
   package static let protectiveGatherInterval = 5
 
   /// The section `training` of a topology, except the aggregation rule.
@@ -141,14 +141,14 @@ extension TrainingParameters {
     .init(
       "balance", \.balance, .choice(), scope: .shared, hasFixedDefault: false,
       "How workers protect sites with label skew. With `adjusted`, each [trains as if its classes had the sites' mean "
-        + "frequencies](../guides/non-iid-data.md#label-skew), if its loss is a cross-entropy. With `classes`, each "
+        + "frequencies](../non-iid-data.md#label-skew), if its loss is a cross-entropy. With `classes`, each "
         + "draws its own classes equally often, and the model predicts as if all were equally frequent. Default: "
         + "`adjusted`, if a worker may be Byzantine or there are public examples. It is `none` with `privacy` or "
         + "`fedavg`."),
     .init(
       "examples_per_round", optional: \.examplesPerRound, .integer(in: 1...NumberBounds.maxValue), scope: .shared,
       "For a Flower app whose sites differ in size: usually the largest site's `num-examples`. Smaller sites then "
-        + "[repeat their training](../guides/non-iid-data.md#sites-of-different-sizes) up to \(maxTrainCalls) times "
+        + "[repeat their training](../non-iid-data.md#sites-of-different-sizes) up to \(maxTrainCalls) times "
         + "in a round, so that all do about equal work. By default, each site trains once."),
     .integer(
       "local_steps", \.localSteps, in: 1...maxLocalSteps, scope: .shared,
@@ -198,7 +198,7 @@ extension FieldDeclaration<TrainingParameters> {
       "learning_rate", scope: .shared,
       "A number gives a rate that only warmup and cooldown change. With a mapping, the rate also decays: after "
         + "a worker's t-th batch, it is `initial / (1 + t / decay_steps)`. For a program with its own optimizer, this "
-        + "is the [outer learning rate](../guides/language-models.md#an-outer-optimizer), and 1 by default.",
+        + "is the [outer learning rate](../slow-sites.md#optimizers-at-the-servers), and 1 by default.",
       schema: .either(
         .number(in: .positive),
         .mapping(["initial": .number(in: .positive), "decay_steps": .number(in: .positive)], required: ["initial"])),

@@ -24,6 +24,25 @@ import ByzNumerics
 /// A node that leaves or stops (`Departures`) has no result. It repeats its farewell, and exits when all peers are
 /// done, or after `linger_ms`.
 ///
+/// The deadline begins when the node has a final model that attackers alone cannot supply: its own, one that f + 1
+/// servers have signed, or the median of 2f + 1 servers' models. So attackers cannot start it early. A restarted node
+/// has no such deadline until it has timed a step. Otherwise it could give up during a slow step that the others repeat
+/// with its help.
+///
+/// What f attackers gain:
+///
+/// - If they forge a certificate, or replay that of another run: none. Signatures cover the topology's digest, and a
+///   node checks one offer of each peer.
+/// - If they offer a certificate, and withhold the model: a delay of `retry_ms` for each. The node asks the offering
+///   peers in turn, and trains on meanwhile.
+/// - If they show a certificate to one honest node only: that node stops voting, but serves the result to all its
+///   peers.
+/// - If they say falsely that they are done, or never say it: f + 1 honest servers have the result before `linger_ms`
+///   begins. It may then run in full.
+/// - If they withhold their signatures: the honest servers suffice. While one of them is down, the others repeat the
+///   last steps until the deadline. That spends a private run's reserve.
+/// - If they complete the certificates of two generations: honest sites can end with different certified models.
+///
 /// `Tests/Integration/specification` has a checked model of these rules.
 package struct Ending: Machine {
   /// A model after the last step.

@@ -10,7 +10,7 @@
 // - An honest node never signs two different vectors of one kind, step and generation, even across restarts.
 //   Checkpoints are the only exception.
 //
-// Terms and symbols (`Documentation/reference/glossary.md` has more):
+// Terms and symbols (`Documentation/glossary.md` has more):
 //
 // - n, f, q: the number of nodes of a role, how many of them may be Byzantine, and the *quorum*: how many nodes'
 //   vectors are needed to proceed. The suffix _ps stands for (parameter) servers, and _w for workers.

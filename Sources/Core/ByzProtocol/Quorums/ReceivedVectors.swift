@@ -23,8 +23,14 @@ extension [(sender: NodeID, vector: Vector)] {
   /// Whether these vectors of distinct servers *confirm* their median: in every coordinate, f + 1 of them are at most
   /// the median, and f + 1 at least. It is then between honest values, although they may be fewer than 2f + 1.
   ///
-  /// That holds if f + 1 servers have sent the same vector. `Documentation/guides/resuming.md` shows that no weaker
-  /// condition is safe.
+  /// That holds if f + 1 servers have sent the same vector. If checkpoints do not confirm their median, as with the
+  /// values 0, 0, 1 and 1 for f = 2, no value v is safe:
+  ///
+  /// 1. Checkpoints that do not confirm their median confirm no other value either. So at most f of them are at most v,
+  ///    or at most f are at least v. By symmetry, assume the first.
+  /// 2. The senders of these checkpoints may be the attackers, while the silent servers are honest, slow, and have
+  ///    values above v. The server cannot rule that out, however long it waits.
+  /// 3. In that case, v is below all honest values.
   package func confirmMedian(tolerating f: Int) -> Bool {
     guard count > f else { return false }
     let models = map(\.vector)

@@ -12,7 +12,19 @@
 /// because the run may yet need the state that it lost. A run without restarts and attackers sends none of these
 /// messages. A server that has completed the run and gets no certificate claims a restart itself (`Ending`).
 ///
-/// `Documentation/guides/resuming.md` has the argument.
+/// Why the run continues. Suppose that it stalls after a restart, while n - f honest servers and a quorum of honest
+/// workers are up.
+///
+/// 1. The restarted node announces its restart. Hence these servers all complain after the timeout, and all become
+///    ready.
+/// 2. If one honest server enters the generation, f + 1 honest ones are ready, and remain so even if they restart. So
+///    all honest servers become ready and enter it, and the honest workers follow.
+/// 3. No honest node has signed anything in the new generation, and none is ahead of the servers. So it begins like a
+///    new run.
+///
+/// What attackers can do. An attacker can always claim a restart, but that has an effect only while n - 2f honest
+/// servers have made no step within the timeout. During an unusually slow step, attackers can thus cause a few
+/// generations, until the timeout has grown enough.
 package struct GenerationMachine: Machine {
   /// How a node's process began.
   package enum Start: Sendable {

@@ -123,7 +123,7 @@ def finding_notes(findings: list[Any], healthy: list[Any]) -> list[str]:
             node = values.get("node") if isinstance(values, dict) else None
             if node is None or node in healthy or kind == "late_attacker":
                 names.append(f"finding: {kind} ({node or 'the model'})")
-    return names and [*names, 'See summary["findings"] for the numbers, and Documentation/reference/findings.md.']
+    return names and [*names, 'See summary["findings"] for the numbers, and Documentation/output.md#findings.']
 
 
 def listed(summary: dict[str, Any], key: str) -> list[Any]:

@@ -154,7 +154,8 @@ def sweep(
     Finished runs are reused. After an interrupt, call this function again to continue.
 
     Args:
-        grid: The path of a YAML file, its text, or a dictionary. For its fields, see Documentation/guides/sweeps.md.
+        grid: The path of a YAML file, its text, or a dictionary. For its fields, see
+            Documentation/experiments.md#compare-rules-in-a-sweep.
         steps: As for `launch`, for all runs.
         set: As for `launch`, for all runs.
         **options: Those of `byzsgd sweep`: `jobs=4`, `only={"training.aggregation": ["mda", "median"]}`.

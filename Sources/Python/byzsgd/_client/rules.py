@@ -248,7 +248,7 @@ def rules(n: int | None = None, f: int = 0, d: int | None = None, before: PreAgg
         A dictionary for each rule, with `name`, `summary`, `parameters` and `condition`. With n, it also has
         `violation`, the reason why the rule does not permit n and f, or the proven bounds `lambda` and `kappa`, with a
         `remark`. None stands for no bound. The bounds limit how far attackers can move the result from the mean of the
-        honest vectors; see Documentation/concepts/guarantees.md.
+        honest vectors; see Documentation/rules.md#proven-guarantees.
 
     Raises:
         ValueError: An argument is invalid.

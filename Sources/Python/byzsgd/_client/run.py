@@ -37,7 +37,7 @@ class Run:
     """Reads the directory of a run. A notebook shows its summary.
 
     The run may still be in progress, since each call reads the current files. For their fields, see
-    Documentation/reference/output.md. The directory may come from another person, so reading raises `OSError` if a file
+    Documentation/output.md. The directory may come from another person, so reading raises `OSError` if a file
     is a link or too large.
 
     Args:
@@ -168,7 +168,7 @@ class Run:
 class Sweep:
     """Reads the directory of a sweep. A notebook shows its table.
 
-    For the meaning of the results, see Documentation/guides/sweeps.md.
+    For the meaning of the results, see Documentation/experiments.md#compare-rules-in-a-sweep.
 
     Args:
         directory: The sweep's directory, which has the file `results.csv`.
@@ -231,7 +231,8 @@ class Sweep:
 class WorstCases(Sweep):
     """Reads the directory of `byzsgd attack`. A notebook shows its report.
 
-    It is a `byzsgd.Sweep` with a `summary`. For the meaning of the results, see Documentation/guides/attacks.md.
+    It is a `byzsgd.Sweep` with a `summary`. For the meaning of the results, see
+    Documentation/experiments.md#find-the-worst-attack-on-your-model.
 
     Args:
         directory: The directory, which has the file `worst-case.json`.

@@ -134,7 +134,7 @@ class Layout:
             return
         raise UnsupportedError(
             f"the app's {sender} {difference}, but all rounds need the same arrays. {advice}. For other causes, see "
-            "Documentation/guides/flower.md#arrays-that-change"
+            "Documentation/flower.md#arrays-that-change"
         )
 
     def check_integers(self, trained: Arrays) -> None:

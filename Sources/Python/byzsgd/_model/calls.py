@@ -115,7 +115,7 @@ class Caller:
             annotate(
                 error,
                 f"ByzSGD called the loss with the model's output, {outline(output)}, and the target, {outline(target)}"
-                ", and expects the mean over the batch. Documentation/reference/python-models.md#data-and-metrics says "
+                ", and expects the mean over the batch. Documentation/your-model.md#data-and-metrics says "
                 "how an example becomes these arguments",
             )
             raise

@@ -1,4 +1,4 @@
-"""Reads an exported file, and loads it into a PyTorch module. Documentation/reference/model-files.md has the format.
+"""Reads an exported file, and loads it into a PyTorch module. Documentation/results.md#model-files has the format.
 
 `ExportedFile.swift` and `ExportMetadata.swift` must accept the same files.
 """

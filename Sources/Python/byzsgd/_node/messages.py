@@ -1,4 +1,4 @@
-"""What a node and its program say to each other. Documentation/internals/program-protocol.md has the protocol.
+"""What a node and its program say to each other. Documentation/internals.md#a-node-and-its-program has the protocol.
 
 A field of a request gets its value from the key of the same name in the message, or in the node's settings. These
 include the topology's section `training`. So a new field needs only its line here.

@@ -7,10 +7,10 @@ import Foundation
 
 extension Finding {
   /// The sentence that follows a list of findings.
-  package static let reference = "for possible causes and remedies, see Documentation/reference/findings.md"
+  package static let reference = "for possible causes and remedies, see Documentation/output.md#findings"
 
   /// The same for those that are `isAboutData`.
-  package static let dataReference = "this is no proof of a mistake; see Documentation/guides/wrong-site.md"
+  package static let dataReference = "this is no proof of a mistake; see Documentation/wrong-site.md#its-data-differ"
 
   /// What the named site should look at; nil unless the finding `isAboutData`.
   package var advice: String? {

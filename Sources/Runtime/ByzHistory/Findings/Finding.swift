@@ -4,7 +4,7 @@ import ByzProtocol
 /// An unusual measurement of a run.
 ///
 /// A finding names no cause, since an attack, non-IID data and a broken host can all give the same numbers.
-/// `Documentation/reference/findings.md` lists the possible causes and remedies. Code decides by the values here, and
+/// `Documentation/output.md#findings` lists the possible causes and remedies. Code decides by the values here, and
 /// never by their wording. Shares are from 0 to 1, and a *usual* value is that of the median worker.
 package enum Finding: Codable, Equatable, Sendable {
   package enum Dataset: String, Codable, Sendable {

@@ -3,7 +3,7 @@ import ByzProtocol
 import ByzText
 import ByzTopology
 
-/// How often a run has continued from its checkpoints, and why (`Documentation/guides/resuming.md`).
+/// How often a run has continued from its checkpoints, and why (`Documentation/resuming.md`).
 ///
 /// Byzantine servers can write anything into their metrics. So a fact is *confirmed* only if more servers report it
 /// than may be Byzantine.

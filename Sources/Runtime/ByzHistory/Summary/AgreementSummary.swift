@@ -5,7 +5,7 @@ import ByzProtocol
 import ByzText
 import ByzTopology
 
-/// Whether the servers' agreement on inputs has held (`Documentation/concepts/protocol.md`).
+/// Whether the servers' agreement on inputs has held (`Documentation/protocol.md`).
 package struct AgreementSummary: Codable, Equatable, Sendable {
   /// The steps in which the honest servers' models were compared, since the run was started or resumed: all of a short
   /// run, and a sample of a long one. 0 if the directory has the files of only one server.

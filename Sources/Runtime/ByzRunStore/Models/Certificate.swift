@@ -8,7 +8,7 @@ import Foundation
 /// Servers' signatures of one final model, as an exported file has them in its metadata.
 ///
 /// The model's hash is no part of it, so that a reader must compute that from the file.
-/// Documentation/reference/model-files.md defines the format.
+/// Documentation/results.md#model-files defines the format.
 package struct Certificate: Equatable {
   /// The digest of the run's topology.
   let run: [UInt8]

@@ -6,7 +6,7 @@ import ByzSystem
 import ByzText
 import ByzTopology
 
-/// What `byzsgd verify` finds out about an exported file. Documentation/guides/certificate.md describes the fields.
+/// What `byzsgd verify` finds out about an exported file. Documentation/results.md describes the fields.
 package struct CertificateCheck: Encodable {
   package enum Outcome: String, Encodable {
     /// Enough servers have signed all tensors of the file.

@@ -3,7 +3,7 @@ import ByzPythonBridge
 import ByzSystem
 import ByzText
 
-/// What the metadata of an exported file say. Documentation/reference/model-files.md defines them.
+/// What the metadata of an exported file say. Documentation/results.md#model-files defines them.
 ///
 /// `_model/exported.py` must accept the same files.
 struct ExportMetadata {

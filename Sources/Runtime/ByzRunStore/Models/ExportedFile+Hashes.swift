@@ -27,7 +27,7 @@ extension ExportedFile {
     }
   }
 
-  /// The hash that Documentation/reference/model-files.md defines.
+  /// The hash that Documentation/results.md#model-files defines.
   static func hash<Elements>(
     of tensors: [Safetensors.Tensor<Elements>], metadata: [ExactText: String],
     appending: (Elements, IncrementalHash) throws -> Void

@@ -2,7 +2,7 @@ import ByzNumerics
 import ByzProtocol
 import ByzTopology
 
-/// Checks what agreed inputs promise (`Documentation/concepts/protocol.md`).
+/// Checks what agreed inputs promise (`Documentation/protocol.md`).
 struct AgreementChecker {
   private let configuration: ProtocolConfiguration
   /// Whether nodes restart, pause or are cut off. The promises then hold only once the memories are repaired.

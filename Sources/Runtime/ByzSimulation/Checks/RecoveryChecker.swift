@@ -164,7 +164,7 @@ struct RecoveryChecker {
   }
 
   /// Whether the run waits as no protocol can avoid, and has said so: no step is held by all honest servers, or by
-  /// enough for a median (`Documentation/guides/resuming.md`).
+  /// enough for a median (`confirmMedian`).
   var hasReportedUnavoidableWait: Bool {
     let held = servers.values.map(\.held)
     let enough = min(quorums.adoptionQuorum, held.count)

@@ -1,6 +1,6 @@
 /// A limit of the protocol, because of which a stall or a missing certificate violates no invariant.
 ///
-/// `Documentation/guides/resuming.md` lists them for users. Swarm tests count them, since an excuse that is too broad
+/// `Documentation/resuming.md` lists them for users. Swarm tests count them, since an excuse that is too broad
 /// hides real defects.
 package enum StallExcuse: String, CaseIterable, Sendable {
   case workersLeft = "too few workers remain after some have left"

@@ -3,7 +3,7 @@ import ByzAggregation
 import ByzProtocol
 import ByzTopology
 
-/// The conditions under which `Documentation/concepts/protocol.md` promises something.
+/// The conditions under which `Documentation/protocol.md` promises something.
 ///
 /// They follow from the times in a topology alone, and never from what the nodes did. Otherwise a protocol that keeps
 /// a worker late would be excused because the worker is late.

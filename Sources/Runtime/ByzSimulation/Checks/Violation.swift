@@ -15,7 +15,7 @@ package struct Violation: Hashable, Sendable, CustomStringConvertible {
     self.message = message
   }
 
-  /// The invariants. `Documentation/concepts/simulator.md` says how to add one.
+  /// The invariants.
   package enum Invariant: String, CaseIterable, Sendable {
     /// Every step uses vectors of a quorum of distinct senders. Each sent its vector for that step over its own link.
     case quorum

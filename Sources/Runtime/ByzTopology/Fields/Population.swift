@@ -43,7 +43,7 @@ extension Population {
         "byzantine", optional: \.byzantine, .integer(in: 0...counts.upperBound), scope: .shared,
         "How many \(name)s may attack or fail (\(role == .server ? "f_ps" : "f_w")). If more do, nothing is "
           + "guaranteed. By default, it is "
-          + "[the most that the run can tolerate](../concepts/quorums.md#how-many-nodes-you-need)."),
+          + "[the most that the run can tolerate](../protocol.md#how-many-nodes-you-need)."),
       .init(
         "nodes", optional: \.listing, ListedNode.list(of: role),
         "The [list of the \(name)s](#list-of-nodes) with their hosts and keys, instead of `count`."),
@@ -117,7 +117,7 @@ extension NodePlacement {
     .init(
       "proxy", optional: \.proxy, .text { $0.proxy() },
       "Connects to servers on other hosts through `http://HOST:PORT` or `socks5://HOST:PORT`. See "
-        + "[firewalls.md](../hosts/firewalls.md)."),
+        + "[Behind a firewall](../organisations.md#behind-a-firewall)."),
     .init(
       "public_key", optional: \.publicKey, .text { $0.publicKey() }, scope: .shared,
       "The node's public key. `byzsgd keys TOPOLOGY` writes it here."),
@@ -135,7 +135,7 @@ extension NodePlacement {
     .init(
       "work", optional: \.workShare, .number(in: .workShare),
       "Workers only: the share of a step's examples that it computes, so that a "
-        + "[slow site](../guides/slow-sites.md#declare-less-work) keeps up. Default: 1."),
+        + "[slow site](../slow-sites.md#declare-less-work) keeps up. Default: 1."),
   ]
 
   private static let programFields: [FieldDeclaration<Self>] = [

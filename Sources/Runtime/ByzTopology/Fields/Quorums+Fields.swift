@@ -50,7 +50,7 @@ extension FieldDeclaration<Topology> {
       "workers", scope: .shared,
       "The number of workers whose momentums a server needs for a step (q_w). Default: n - f. A single trusted "
         + "server waits for all workers. With `all`, [no step leaves out a worker]"
-        + "(../concepts/quorums.md#waiting-for-all-workers), and one that is silent stops the run.",
+        + "(../protocol.md#waiting-for-all-workers), and one that is silent stops the run.",
       schema: .either(.integer(in: Population.counts), .choice(of: ["all"])), hasFixedDefault: false,
       yaml: { $0.quorums.workers.awaitsAll ? "all" : $0.chosenQuorum(of: .worker) }, digest: { _ in nil },
       read: { field, _ in

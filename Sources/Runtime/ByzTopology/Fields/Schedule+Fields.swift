@@ -54,7 +54,7 @@ extension Schedule {
       "The steps at which workers leave, like scripts that end early, as in `{worker-2: 100}`."),
     .init(
       "full_disks_ms", \.fullDisks, .byNode(.time, "milliseconds", only: (.server, "the disks of servers can be full")),
-      "The times from which the disks of servers [are full](../guides/resuming.md#full-and-damaged-disks), as in "
+      "The times from which the disks of servers [are full](../resuming.md#full-and-damaged-disks), as in "
         + "`{server-0: 200}`. They stay full, and other programs take half of the space that a server frees."),
     .init(
       "adversary", optional: \.adversary, .adversary,

@@ -9,17 +9,17 @@ extension FieldDeclaration<Topology> {
   static var aggregation: Self {
     let rule = JSONValue.named(
       AggregationRules.all.map { ($0.name, $0.summary, $0.parameters) } + [
-        (CustomFunction.prefix, "is a function of yours, see own-rules.md", [])
+        (CustomFunction.prefix, "is a function of yours, see Documentation/experiments.md", [])
       ], separator: ":", sole: AggregationRules.soleParameter)
     let step = JSONValue.named(
       AggregationRules.preAggregations.map { ($0.name, $0.summary, $0.parameters) }, separator: ":",
       sole: AggregationRules.soleParameter)
     return Self(
       "aggregation", scope: .shared,
-      "The [aggregation rule](aggregation.md) by which a server combines the workers' momentums, such as "
+      "The [aggregation rule](../rules.md) by which a server combines the workers' momentums, such as "
         + "`median`. It is the defence against Byzantine workers. To prepare the momentums first, write `{rule: "
-        + "trimmed-mean, before: [nnm]}`. For [your own rule](../guides/own-rules.md), write `{python: "
-        + "rules.py:name}`. For a Flower app with `workers.byzantine: 0`, the default is `fedavg`.",
+        + "trimmed-mean, before: [nnm]}`. For [your own rule](../experiments.md#your-own-rules-and-attacks), "
+        + "write `{python: rules.py:name}`. For a Flower app with `workers.byzantine: 0`, the default is `fedavg`.",
       schema: .either(rule, .mapping(["rule": rule, "before": .items(step)], required: ["rule"])),
       yaml: { $0.aggregation.yaml }, digest: { "\($0.portableRule)" },
       read: { $1.rule = $0.aggregationRule() ?? $1.rule })

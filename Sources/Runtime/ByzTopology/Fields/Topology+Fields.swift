@@ -20,8 +20,8 @@ extension Topology {
   private static let identity: [FieldDeclaration<Topology>] = [
     .init(
       "format",
-      "Marks a topology that ByzSGD has written, so that [later releases](../guides/upgrading.md) give it the same "
-        + "meaning. Leave it out of your own.",
+      "Marks a topology that ByzSGD has written, so that [later releases](../resuming.md#upgrade-byzsgd) give it "
+        + "the same meaning. Leave it out of your own.",
       schema: .integer(in: formats), hasFixedDefault: false, yaml: { "\($0.format)" },
       read: { $1.hasFirstFormat = $0.integer(in: formats) == EarlierReleases.firstFormat }),
     .init(
@@ -57,7 +57,7 @@ extension Topology {
       schema: NeuralNetwork.dataFields.schema(), yaml: { $0.model.yaml.data }),
     .init(
       "initial_model", optional: \.initialModel, .path,
-      "A file of `byzsgd export` [from which the run starts](model-files.md#starting-a-run-from-a-file). Each server "
+      "A file of `byzsgd export` [from which the run starts](../results.md#starting-a-run-from-a-file). Each server "
         + "needs a copy on its host, and so does each worker if the model has frozen or local tensors. Default: the "
         + "model's own initial parameters."
     ).inDigest { topology, _ in topology.initialModel == nil ? [] : ["initial model"] },
@@ -74,10 +74,10 @@ extension Topology {
       "protocol", \.settings,
       Form<ProtocolKind>.choice().converted(by: { kind, _ in ProtocolSettings(kind: kind) }, back: { $0.kind }),
       scope: .shared,
-      "In the [`agreed`](../concepts/protocol.md) protocol, nodes sign their vectors, and servers agree on the "
+      "In the [`agreed`](../protocol.md) protocol, nodes sign their vectors, and servers agree on the "
         + "inputs of each step. It tolerates at most two Byzantine servers. `paper` and `synchronous` are "
-        + "[the two algorithms of the ByzSGD paper](../concepts/paper.md), which do neither. A run with a single "
-        + "server never signs."
+        + "[the two algorithms of the ByzSGD paper](../protocol.md#the-papers-protocols), which do neither. A run "
+        + "with a single server never signs."
     ).inDigest(rank: -1),
     .init(
       "security", \.security, .choice(), hasFixedDefault: false,
@@ -91,7 +91,7 @@ extension Topology {
   private static let remainingSections: [FieldDeclaration<Topology>] = [
     .section(
       "checkpoint",
-      "A checkpoint is a node's state on its disk, from which a stopped run [continues](../guides/resuming.md).",
+      "A checkpoint is a node's state on its disk, from which a stopped run [continues](../resuming.md).",
       ProtocolSettings.checkpointFields.within(\.settings), lines: { $1.stated($0) }
     ).inDigest { $1.map { "checkpoint \($0)" } },
     // `FaultValues` reads it, together with the options `--fault`.
@@ -104,11 +104,11 @@ extension Topology {
       yaml: { $0.faults.isEmpty ? "{}" : $0.faults.sorted { $0.key < $1.key }.map { "\($0): \($1.yaml)" }.yamlBlock }),
     .section(
       "launch",
-      "What `launch` takes along to other hosts. See [programs.md](../hosts/programs.md).",
+      "What `launch` takes along to other hosts. See [Your program on hosts](../hosts.md#your-program-on-hosts).",
       LaunchSettings.fields.within(\.launch), lines: { $1.launch == LaunchSettings() ? nil : $0.yaml(of: $1) }),
     .section(
       "simulation",
-      "How the network and the nodes behave in [the simulator](../concepts/simulator.md). Times are virtual "
+      "How the network and the nodes behave in [the simulator](../experiments.md). Times are virtual "
         + "milliseconds, and shares are between 0 and 1. Real runs ignore this section.",
       Schedule.fields.within(\.schedule), lines: { $0.yaml(of: $1) }),
   ]

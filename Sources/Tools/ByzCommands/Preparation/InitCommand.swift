@@ -176,7 +176,7 @@ struct InitCommand: Command {
         \(executableName) keys \(output)
             creates the keys, if all hosts are yours
         \(executableName) propose \(output)
-            otherwise writes the file that you send to the other sites; see Documentation/hosts/organisations.md
+            otherwise writes the file that you send to the other sites; see Documentation/organisations.md
         \(executableName) check \(output)
             prints what the topology tolerates and costs
       \(start)

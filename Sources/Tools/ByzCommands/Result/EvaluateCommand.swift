@@ -172,7 +172,7 @@ struct EvaluateCommand: Command {
     kind.map { [$0] } ?? (validationFirst ? [.validation, .test] : [.test, .validation])
   }
 
-  /// What `--json` prints. Documentation/guides/evaluation.md describes the fields.
+  /// What `--json` prints. Documentation/results.md#evaluate-at-your-site describes the fields.
   private struct Results: Encodable {
     var measurements: [ModelMeasurement]
     /// Whether the model has local layers that were not loaded. They can explain any failure.

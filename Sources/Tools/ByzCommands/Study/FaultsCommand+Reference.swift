@@ -48,7 +48,7 @@ extension FaultsCommand {
 
     A node with a *failure* is honest. It crashes, restarts or pauses, or its links are slow, lossy or cut. It runs as
     it would without the failure, and its results count like those of any other node. Each failure that happens is an
-    [incident](../guides/failures.md) of the run, and the summary warns of one that never happened.
+    [incident](../experiments.md#inject-failures) of the run, and the summary warns of one that never happened.
 
     Any number of nodes can have a failure that ends. But a node takes one of the f places of its role if it attacks,
     crashes, loses its checkpoints, or drops messages for ever. So does one that restarts in a run with at most 3f
@@ -70,7 +70,7 @@ extension FaultsCommand {
 
     If several entries name a node, it gets the faults of all, and `none` removes those of the earlier ones. Repeated
     `--fault` options add up in the same way, and replace what the file gives that node. An entry from `--set` or from a
-    grid also replaces it. [`byzsgd inject`](../guides/failures.md#break-a-live-run) causes the same failures in a run
+    grid also replaces it. [`byzsgd inject`](../experiments.md#inject-failures) causes the same failures in a run
     that has already begun.
 
     An attack lasts for the whole run, unless you set `from`, its first step, or `until`, the first step without it.
@@ -82,7 +82,7 @@ extension FaultsCommand {
 
     ## Notation
 
-    A *vector* is a model if a server sends it, and a momentum if a worker does. [The glossary](glossary.md) explains
+    A *vector* is a model if a server sends it, and a momentum if a worker does. [The glossary](../glossary.md) explains
     these and the other terms.
 
     | symbol | meaning |
@@ -116,6 +116,6 @@ extension FaultsCommand {
     ### Shared parameters
 
     A worker's *lasting deviation* is how its momentums differ from those of the others over many steps. The default
-    rule, [`guarded-mda`](aggregation.md), remembers it, so attackers try to disguise it.
+    rule, [`guarded-mda`](../rules.md), remembers it, so attackers try to disguise it.
     """
 }

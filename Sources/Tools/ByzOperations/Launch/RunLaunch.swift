@@ -196,7 +196,7 @@ package struct RunLaunch {
     } catch {
       note("\nwarning: the run has no report: \(error.inWords)")
     }
-    note("Next, attack a run yourself, and defend it: Documentation/guides/first-lesson.md")
+    note("Next, attack a run yourself, and defend it: Documentation/first-lesson.md")
   }
 
   private func resumeArguments(of topology: Topology, in directory: RunDirectory) -> [String] {

@@ -6,7 +6,7 @@ import ByzText
 import ByzTopology
 import Foundation
 
-/// What `byzsgd status` prints. Documentation/reference/output.md describes the JSON.
+/// What `byzsgd status` prints. Documentation/output.md describes the JSON.
 package struct RunStatus: Encodable {
   struct Node: Encodable {
     let id: NodeID

@@ -14,7 +14,7 @@ extension Topology {
 
     A topology is the YAML file that describes a run: the model, the data, the nodes, and how many of them may be
     Byzantine. Use this page to look up a field when you write a topology, or review a partner's.
-    [The glossary](glossary.md) explains the terms.
+    [The glossary](../glossary.md) explains the terms.
 
     ```yaml
     model: {architecture: mlp}
@@ -41,7 +41,7 @@ extension Topology {
     ## List of nodes
 
     To run nodes on several hosts, list them instead of giving a `count`. `byzsgd init` writes such a topology for
-    [a run on several hosts](../hosts/several-hosts.md). Each entry can have the fields below.
+    [a run on several hosts](../hosts.md). Each entry can have the fields below.
 
     ```yaml
     security: curve

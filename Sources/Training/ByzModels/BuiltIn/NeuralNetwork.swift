@@ -179,13 +179,13 @@ extension NeuralNetwork: WorkloadKind, DataWorkload {
       "dataset", \.dataset, Form(Form<NamedDataset>.choice().schema, yaml: { $0.rawValue }, read: NamedDataset.read),
       scope: .shared,
       "The data set of a built-in network. `fashion-mnist` needs no `path` if Debian's package "
-        + "`dataset-fashion-mnist` is installed. Other data need [a program](../guides/own-models.md)."),
+        + "`dataset-fashion-mnist` is installed. Other data need [a program](../your-model.md)."),
     .dataPath, .partition(\.partition),
     .init(
       "validation", \.validation, .number(in: .belowOne).withDefault(0).omitting(0), scope: .shared,
       "The part of its share of a built-in data set that each worker holds out for its "
-        + "[validation](../guides/evaluation.md), such as 0.1. It follows from the seed, which all nodes know, so it "
-        + "serves experiments only."),
+        + "[validation](../results.md#evaluate-at-your-site), such as 0.1. It follows from the seed, which all "
+        + "nodes know, so it serves experiments only."),
   ]
 
   package init(namedIn model: Field) {

@@ -85,6 +85,6 @@ package final class LabelAdjuster {
     sample.warnings.append(
       Self.warningPrefix + "too few have the class\(scarce.count == 1 ? "" : "es") \(shortList(scarce)), so the rule "
         + "cannot tell their updates from an attack, and the model may not learn such a class; add public examples of "
-        + "it, as Documentation/guides/non-iid-data.md shows, or more sites that have it")
+        + "it, as Documentation/non-iid-data.md shows, or more sites that have it")
   }
 }

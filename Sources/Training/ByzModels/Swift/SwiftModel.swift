@@ -168,8 +168,8 @@ extension SwiftModel: WorkloadKind, DataWorkload {
     [
       FieldDeclaration<Self>(
         "swift", scope: .shared,
-        "The name of [your own model in Swift](../guides/swift.md), which is compiled into the executable that you "
-          + "run.",
+        "The name of [your own model in Swift](../your-model.md#a-model-in-swift), which is compiled into the "
+          + "executable that you run.",
         schema: .anyText, yaml: { $0.name.yamlScalar }
       ).inDigest { ["model \($1[0])"] }
     ] + Description.fields.within(\.stated, unless: { !$0.isDescribed })

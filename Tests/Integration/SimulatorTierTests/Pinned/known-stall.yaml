@@ -1,4 +1,4 @@
-# No bug: the stall of Documentation/concepts/quorums.md. It must still happen, and must not with signed vectors.
+# No bug: Documentation/protocol.md#the-known-stall. It must still happen, and must not with signed vectors.
 name: known-stall
 seed: 157
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
