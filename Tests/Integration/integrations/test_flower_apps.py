@@ -336,7 +336,7 @@ def test_attacks_are_compared_by_the_workers_evaluations(project):
     )
     printed = project.byzsgd("attack", "run.yaml", *options, "--min-accuracy", "0.5", status=1)
     assert re.search(r"without attackers\n +fedavg +0\.9.*\n +average +0\.9", printed)
-    assert "average under reversed:scale=10: accuracy 0.1" in printed
+    assert re.search(r"average under reversed:scale=10 by worker-\d: accuracy 0\.0", printed)
 
 
 def agree_on_terms(project, *options, library="sklearn"):
