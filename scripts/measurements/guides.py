@@ -23,15 +23,20 @@ def privacy_cost():
     """the accuracy with differential privacy, without attack and under the worst of five"""
     rules = "guarded-mda", "smea", "caf"
     program = f"--code={ROOT}/topologies/examples/digits/private.py"
-    yield "epsilon", *(f"`{rule}`" for rule in rules)
+    delayed = fields("simulation.slow_ms={worker-0: 300, worker-1: 300}")
+    columns = {f"`{rule}`": (rule, []) for rule in rules} | {f"`{rules[0]}`, delayed workers": (rules[0], delayed)}
+    yield "epsilon", *columns
     with tempfile.TemporaryDirectory() as state:
         output(PROGRAM, "ledger", "grid", "--limit=none", XDG_STATE_HOME=state)
+
+        def cell(epsilon, rule, options):
+            only = {"training.privacy.epsilon": epsilon, "training.aggregation": rule}
+            _, rows = sweep("privacy", program, *options, only=only, XDG_STATE_HOME=state, BYZSGD_LEDGER="grid")
+            unattacked, *attacked = grouped(rows, "training.aggregation")[rule,]
+            return f"{percent(unattacked)}; {percent(min(attacked))}"
+
         for epsilon in 3, 1.2, 0.5:
-            only = {"training.privacy.epsilon": epsilon}
-            _, rows = sweep("privacy", program, only=only, XDG_STATE_HOME=state, BYZSGD_LEDGER="grid")
-            results = grouped(rows, "training.aggregation")
-            # The first run of each rule has no attack.
-            yield epsilon, *(f"{percent(results[rule,][0])}; {percent(min(results[rule,][1:]))}" for rule in rules)
+            yield epsilon, *(cell(epsilon, *column) for column in columns.values())
 
 
 def server_optimizers():

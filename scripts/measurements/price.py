@@ -4,13 +4,13 @@ import json
 import shutil
 import sys
 from functools import cache, partial
-from itertools import islice
 from statistics import mean
 
 import tomllib
 from pages import ROOT
 from runs import (
     FEDAVG,
+    FOUR_SITES,
     MNIST,
     MODELS,
     ONE_SERVER,
@@ -51,22 +51,19 @@ APP_ATTACKS = (
 
 
 UNADJUSTED = fields("training.balance=none")
+BALANCED = fields("training.balance=classes")
 PUBLIC = fields("training.public_examples=100")
 EQUAL_WORK = fields("training.examples_per_round=10000")
-PRICE_COLUMNS = "sites", "option", "FedAvg", "ByzSGD", "under attack", "worst attack", "its lowest recall"
+PRICE_COLUMNS = "data", "option", "FedAvg", "ByzSGD", "under attack", "worst attack", "its lowest recall"
 
 
-def searched(job, attacks=()):
-    return search(job + fields(f"seed={SEEDS[0]}"), attacks=attacks)
-
-
-def price_row(name, job, option="none", defence=(), attacks=()):
+def price_row(name, job, option="none", defence=()):
     """FedAvg gets the `defence`, too, if that helps it."""
     defended = [*job, *defence]
-    found = searched(defended, attacks)
+    found = search(defended)
     (rule,) = found["rules"]
     tried = {each["attack"] for each in rule["attacks"]}
-    repeated = [searched(defended, [attack])["rules"][0]["worst"] for attack in VARYING if attack in tried]
+    repeated = [search(defended, attacks=[attack])["rules"][0]["worst"] for attack in VARYING if attack in tried]
     worst = min([rule["worst"], *repeated], key=lambda result: result.get("value", 0))
     fedavg = found["fedavg"]["value"]
     if defence:
@@ -83,30 +80,49 @@ def price_row(name, job, option="none", defence=(), attacks=()):
     )
 
 
+def default_rows(nodes):
+    for name, partition in ("IID", []), ("label skew", dirichlet(0.3)), ("strong label skew", dirichlet(0.1)):
+        yield price_row(f"MNIST, {name}", MNIST + partition + nodes)
+
+
 def price():
     """the accuracy beside that of FedAvg, without attack and under the worst one"""
     yield PRICE_COLUMNS
-    yield price_row("MNIST, IID", MNIST)
-    yield price_row("MNIST, label skew", MNIST + dirichlet(0.3))
-    yield price_row("MNIST, strong label skew", MNIST + dirichlet(0.1))
+    yield from default_rows([])
     yield price_row("MNIST, label skew", MNIST + dirichlet(0.3), "`balance: none`", UNADJUSTED)
 
 
+def four_sites():
+    """the same for four servers and four workers"""
+    yield PRICE_COLUMNS[0], *PRICE_COLUMNS[2:]
+    for name, _, *cells in default_rows(FOUR_SITES):
+        yield name, *cells
+
+
 def readme():
-    """the first columns of `price`"""
-    yield "data", "FedAvg, no attack", "ByzSGD, no attack", "ByzSGD, worst attack"
-    for name, option, *cells in islice(price(), 1, None):
-        if option == "none":
-            yield name, *cells[:3]
+    """the first columns of `price` and `four-sites`"""
+    yield "data", "servers and workers", "FedAvg, no attack", "ByzSGD, no attack", "ByzSGD, worst attack"
+    for counts, nodes in ("4 and 4", FOUR_SITES), ("5 and 7", []):
+        for name, _, *cells in default_rows(nodes):
+            yield name, counts, *cells[:3]
+
+
+def tuned_attack():
+    """`spare-public` against public examples, also with the seeds on which it was tuned"""
+    job = MNIST + dirichlet(0.1) + PUBLIC + attacking("spare-public")
+    yield "seeds", "accuracy of each run"
+    for name, seeds in ("1 to 3", (1, 2, 3)), ("11 to 13", SEEDS):
+        yield name, "; ".join(percent(summary["accuracy"]) for summary in summaries(job, seeds))
 
 
 def price_of_options():
-    """the same for public examples, equal work, and other data"""
+    """the columns of `price` for balanced classes, public examples, equal work, and other data"""
     fashion = MNIST + fields("data={dataset: fashion-mnist}") + dirichlet(0.3)
     yield PRICE_COLUMNS
-    yield price_row("MNIST, Dirichlet 0.3", MNIST + dirichlet(0.3), "public examples", PUBLIC)
-    yield price_row("MNIST, Dirichlet 0.1", MNIST + dirichlet(0.1), "public examples", PUBLIC)
-    yield price_row("Fashion-MNIST, Dirichlet 0.3", fashion, "public examples", PUBLIC)
+    yield price_row("MNIST, label skew", MNIST + dirichlet(0.3), "`balance: classes`", BALANCED)
+    yield price_row("MNIST, label skew", MNIST + dirichlet(0.3), "public examples", PUBLIC)
+    yield price_row("MNIST, strong label skew", MNIST + dirichlet(0.1), "public examples", PUBLIC)
+    yield price_row("Fashion-MNIST, label skew", fashion, "public examples", PUBLIC)
     for option, options in ("none", []), ("equal work", EQUAL_WORK):
         value, attack = worst_app_attack(options)
         accuracies = map(percent, [flower_accuracy(), app_accuracy(options), value])
@@ -206,10 +222,10 @@ def success(job):
 def backdoors():
     """the success of a backdoor"""
     yield "data", "accuracy", "success of the backdoor", "the same without attack"
-    for name, job in ("equal", MNIST), ("Dirichlet 0.3, public examples", MNIST + dirichlet(0.3) + PUBLIC):
+    for name, job in ("IID", MNIST), ("label skew, public examples", MNIST + dirichlet(0.3) + PUBLIC):
         attacked = job + attacking("backdoor")
         # An attack that begins in the last step only makes servers measure it.
         yield name, percent(accuracy(attacked, SEEDS)), success(attacked), success(job + attacking("backdoor:from=499"))
 
 
-TABLES = price, readme, price_of_options, unusual_data, hospitals, backdoors
+TABLES = price, four_sites, readme, price_of_options, tuned_attack, unusual_data, hospitals, backdoors

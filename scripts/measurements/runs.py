@@ -71,9 +71,9 @@ def attacking(workers, server="none"):
 
 MNIST = [ROOT / "topologies/mnist.yaml", *fields("faults=null", "training.evaluate_every=500")]
 QUADRATIC = [ROOT / "topologies/quadratic.yaml", *fields("faults=null")]
-BALANCED = fields("training.balance=classes")
 FEDAVG = fields("training.aggregation=fedavg")
 ONE_SERVER = fields("servers={count: 1}")
+FOUR_SITES = fields("servers={count: 4, byzantine: 1}", "workers={count: 4, byzantine: 1}")
 # Attacks and defences were tuned with other seeds.
 SEEDS = 11, 12, 13
 
@@ -158,7 +158,8 @@ def worst_of(metric, jobs):
 
 def search(job, *, attacks=(), seeds=3, delays=False):
     """The result of `byzsgd attack`, which tries all attacks by default, and repeats the worst with all seeds."""
-    options = [f"--seeds={seeds}", f"--directory={work() / digest(job)}", "--json", "--quiet"]
+    options = [*fields(f"seed={SEEDS[0]}"), f"--seeds={seeds}", f"--directory={work() / digest(job)}"]
+    options += ["--json", "--quiet"]
     options += [f"--attacks={','.join(attacks)}"] if attacks else []
     return json.loads(output(PROGRAM, "attack", *job, *options, *([] if delays else ["--no-delays"])))
 

@@ -4,7 +4,7 @@ import json
 from statistics import mean
 
 from runs import (
-    BALANCED,
+    FOUR_SITES,
     MNIST,
     MODELS,
     QUADRATIC,
@@ -24,9 +24,8 @@ from runs import (
 )
 
 IID = "IID"
-MILD = "Dirichlet 1, balanced"
-SKEWED = "Dirichlet 0.3, balanced"
-JOBS = {IID: MNIST, MILD: MNIST + dirichlet(1) + BALANCED, SKEWED: MNIST + dirichlet(0.3) + BALANCED}
+SKEWED = "label skew"
+JOBS = {IID: MNIST, SKEWED: MNIST + dirichlet(0.3)}
 
 
 def searched(job, **options):
@@ -35,29 +34,19 @@ def searched(job, **options):
 
 def worst_first(data):
     """The names of all attacks on the whole model."""
-    return [each["attack"] for each in ranked(searched(JOBS[data])["attacks"])]
+    return [each["attack"] for each in ranked(searched(JOBS[data], seeds=1)["attacks"])]
 
 
 def harder_cases():
-    """delayed workers, unbalanced classes, and more attackers"""
+    """delayed workers, and more attackers"""
     yield "case", "without attack", "worst attack"
-    for data, job in JOBS.items():
-        result = searched(job, seeds=1, delays=True)
-        yield (
-            f"{data}, two honest workers delayed",
-            value_of(result["without_attack"]),
-            named(result["worst_with_delays"]),
-        )
-    # Each with the data whose worst attacks it gets.
-    cases = {
-        "Dirichlet 1, not balanced": (dirichlet(1) + fields("training.balance=none"), MILD),
-        "Dirichlet 0.3, not balanced": (dirichlet(0.3) + fields("training.balance=none"), SKEWED),
-        "Dirichlet 0.1, balanced": (dirichlet(0.1) + BALANCED, SKEWED),
-        "IID, 6 of 20 workers attack": (fields("workers={count: 20, byzantine: 6}"), IID),
-    }
-    for name, (options, similar) in cases.items():
-        result = searched(MNIST + options, attacks=and_strongest("smoothed-fang", similar), seeds=1)
-        yield name, value_of(result["without_attack"]), named(result["worst"])
+    for nodes, options in ("two of seven workers", []), ("one of four workers", FOUR_SITES):
+        for data, job in JOBS.items():
+            result = searched(job + options, seeds=1, delays=True)
+            yield f"{data}, {nodes} delayed", value_of(result["without_attack"]), named(result["worst_with_delays"])
+    many = MNIST + fields("workers={count: 20, byzantine: 6}")
+    result = searched(many, attacks=and_strongest("smoothed-fang", IID), seeds=1)
+    yield "IID, 6 of 20 workers attack, no delays", value_of(result["without_attack"]), named(result["worst"])
 
 
 def and_strongest(attack, data):
@@ -142,7 +131,7 @@ def delayed_links():
         "with a pause in every third gather": ("wedge:pause=3", []),
         "only in the last five gathers": ("wedge:from=450", []),
         "in a run of 10 steps": ("wedge", ["training.steps=10"]),
-        "at Dirichlet 0.3, balanced": ("wedge", ["data.partition=dirichlet:alpha=0.3", "training.balance=classes"]),
+        "with label skew": ("wedge", ["data.partition=dirichlet:alpha=0.3"]),
         "in a run of 200 steps with only four gathers": ("wedge", ["training.steps=200", "training.gather_every=50"]),
     }
     sizes = 4, 5, 8

@@ -2,7 +2,7 @@
 
 from itertools import product
 
-from runs import data_directory, dirichlet, fields, in_parallel, own, simulate
+from runs import FOUR_SITES, data_directory, dirichlet, fields, in_parallel, own, simulate
 
 # The limits of the checks were chosen with other seeds.
 FIRST_SEED = 201
@@ -13,9 +13,8 @@ ATTACKS = "reversed", "label-flip", "little-is-enough", "lock-out", "smoothed-fa
 
 
 def hospitals(mistake="none", culprit=0):
-    nodes = "servers={count: 4, byzantine: 1}", "workers={count: 4, byzantine: 1}"
     job = own("wrong_hospital", data_directory("heart"), [mistake, culprit])
-    return job + fields(*nodes, "training={steps: 300, batch: 32, evaluate_every: 300}")
+    return job + FOUR_SITES + fields("training={steps: 300, batch: 32, evaluate_every: 300}")
 
 
 def images(mistake="none", culprit=0):

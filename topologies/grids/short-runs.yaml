@@ -9,7 +9,7 @@ set:
 axes:
   data:
     iid: {data.partition: equal}
-    dirichlet-0.3: {data.partition: "dirichlet:alpha=0.3", training.balance: classes}
+    dirichlet-0.3: {data.partition: "dirichlet:alpha=0.3"}
   training.steps: [10, 30, 60, 100]
   "faults.worker-5-6": [none, lock-out, "lock-out:onset=0", resonant-growth, smoothed-fang]
   defence:
