@@ -2,7 +2,7 @@
 
 It computes the model hash as Documentation/results.md defines it, and checks the servers' Ed25519 signatures. The
 digest vouches for the keys and the number of Byzantine servers in the certificate. A file with added tensors is
-refused. Damage that leaves the model intact, such as a wrong checksum or appended bytes, is ignored.
+refused. The checksum is ignored, since the signatures cover the model.
 """
 
 import hashlib
@@ -14,6 +14,9 @@ from typing import Any
 
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
+
+MEMBERS = {"settings", "generation", "precision", "signatures"}
+MEMBERS_OF_TERMS = {"terms", "term_settings", "files"}
 
 
 def require(condition: bool, problem: str) -> None:
@@ -30,51 +33,76 @@ def texts(*values: str) -> bytes:
     return b"".join(b"%d:%s" % (len(value.encode()), value.encode()) for value in values)
 
 
-def public_key(text: str) -> Ed25519PublicKey:
+def read_model(content: bytes) -> tuple[bytes, str]:
+    """The model hash of a file, and the text of its certificate."""
+    start = 8 + int.from_bytes(content[:8], "little")
+    tensors = json.loads(content[8:start], object_pairs_hook=unique)
+    metadata = tensors.pop("__metadata__", {})
+    require("certificate" in metadata, "the file has no certificate")
+    require(set(tensors) == set(json.loads(metadata["common"])), "the tensors are not those of the global model")
+    require(json.loads(metadata["added"]) == [] and metadata.get("format", "pt") == "pt", "its metadata were changed")
+    position = 0
+    for first, end in sorted(tensor["data_offsets"] for tensor in tensors.values()):
+        require(first == position, "its tensors overlap, or have a gap")
+        position = end
+    require(start + position == len(content), "it is cut short, or something follows its last tensor")
+
+    model_hash = hashlib.blake2b(b"\xff" * 4, digest_size=32)
+    for key in sorted(set(metadata) - {"added", "certificate", "crc32", "format"}):
+        model_hash.update(texts("metadata", key, metadata[key]))
+    for name, tensor in sorted(tensors.items()):
+        require(set(tensor) == {"dtype", "shape", "data_offsets"}, "a tensor has an unknown field")
+        first, end = tensor["data_offsets"]
+        require(end - first == 4 * math.prod(tensor["shape"]), "a tensor has wrong offsets")
+        model_hash.update(texts("tensor", name, tensor["dtype"], str(tensor["shape"])))
+        model_hash.update(content[start + first : start + end])
+    return model_hash.digest(), metadata["certificate"]
+
+
+def is_signed(line: str, key: str, signature: str) -> bool:
     # Z85 writes four bytes as five digits of base 85.
     alphabet = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-:+=^!/*?&<>()[]{}@%$#"
-    digits = [alphabet.index(character) for character in text.removeprefix("ed25519-")]
+    digits = [alphabet.index(character) for character in key.removeprefix("ed25519-")]
     words = [sum(digits[i + j] * 85 ** (4 - j) for j in range(5)) for i in range(0, 40, 5)]
-    return Ed25519PublicKey.from_public_bytes(b"".join(word.to_bytes(4, "big") for word in words))
-
-
-if len(sys.argv) != 3:
-    sys.exit(__doc__)
-model, digest = sys.argv[1:]
-content = Path(model).read_bytes()
-start = 8 + int.from_bytes(content[:8], "little")
-tensors = json.loads(content[8:start], object_pairs_hook=unique)
-metadata = tensors.pop("__metadata__")
-require("certificate" in metadata, "the file has no certificate")
-require(set(tensors) == set(json.loads(metadata["common"])), "the tensors are not those of the global model")
-
-model_hash = hashlib.blake2b(b"\xff" * 4, digest_size=32)
-for key in sorted(set(metadata) - {"added", "certificate", "crc32", "format"}):
-    model_hash.update(texts("metadata", key, metadata[key]))
-for name, tensor in sorted(tensors.items()):
-    first, end = tensor["data_offsets"]
-    require(first >= 0 and end - first == 4 * math.prod(tensor["shape"]), "a tensor has wrong offsets")
-    model_hash.update(texts("tensor", name, tensor["dtype"], str(tensor["shape"])))
-    model_hash.update(content[start + first : start + end])
-
-certificate = json.loads(metadata["certificate"])
-require(hashlib.sha256(certificate["settings"].encode()).hexdigest() == digest, "it is of another run")
-lines = [line.split(" ") for line in certificate["settings"].split("\n")]
-lines = lines[max(index for index, words in enumerate(lines) if words[0] == "servers") :]
-count, byzantine = map(int, lines[0][1:3])
-keys = {words[1]: words[2] for words in lines if words[0] == "key" and words[1].startswith("server-")}
-if "terms" in certificate:
-    model_hash = hashlib.sha256(model_hash.digest() + bytes.fromhex(certificate["terms"]))
-    print("terms:", certificate["terms"])
-subject = f"final {certificate['precision']} model in generation {certificate['generation']}"
-signed = 0
-for server, key in keys.items():
-    line = f"byzsgd {digest}: {subject} of {server} is {model_hash.hexdigest()}"
-    signature = bytes.fromhex(certificate["signatures"].get(server, ""))
+    public_key = Ed25519PublicKey.from_public_bytes(b"".join(word.to_bytes(4, "big") for word in words))
     try:
-        public_key(key).verify(signature, line.encode())
-        signed += 1
+        public_key.verify(bytes.fromhex(signature), line.encode())
     except InvalidSignature:
-        pass
-require(2 * signed > count + byzantine, f"{signed} servers have signed")
-print(f"certified: {signed} servers have signed the {subject}")
+        return False
+    return True
+
+
+def check(content: bytes, digest: str) -> None:
+    model_hash, text = read_model(content)
+    certificate = json.loads(text, object_pairs_hook=unique)
+    require("run" not in certificate, "its certificate lacks the run's settings; export the model again")
+    require(set(certificate) in (MEMBERS, MEMBERS | MEMBERS_OF_TERMS), "its certificate is damaged")
+    require(hashlib.sha256(certificate["settings"].encode()).hexdigest() == digest, "it is of another run")
+    lines = [line.split(" ") for line in certificate["settings"].split("\n")]
+    lines = lines[max(index for index, words in enumerate(lines) if words[0] == "servers") :]
+    count, byzantine = map(int, lines[0][1:3])
+    keys = {words[1]: words[2] for words in lines if words[0] == "key" and words[1].startswith("server-")}
+    terms = bytes.fromhex(certificate.get("terms", ""))
+    if "terms" in certificate:
+        model_hash = hashlib.sha256(model_hash + terms).digest()
+    subject = f"final {certificate['precision']} model in generation {certificate['generation']:d}"
+    signed = sum(
+        is_signed(f"byzsgd {digest}: {subject} of {server} is {model_hash.hex()}", keys[server], signature)
+        for server, signature in certificate["signatures"].items()
+        if server in keys
+    )
+    require(2 * signed > count + byzantine, f"{signed} servers have signed")
+    print(f"certified: {signed} servers have signed the {subject}")
+    if terms:
+        print("terms:", terms.hex())
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    try:
+        check(Path(sys.argv[1]).read_bytes(), "".join(sys.argv[2].split()).lower())
+    except OSError as error:
+        sys.exit(f"not certified: {error}")
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        sys.exit("not certified: the file is damaged, or is not an exported model")

@@ -48,7 +48,7 @@ STYLE = {
 
 # The first run of the README.
 FIRST_RUN = "byzsgd launch topologies/mnist.yaml --run-directory runs/first"
-# The run whose timeline the README and the guide to failures show.
+# The run whose timeline Documentation/experiments.md shows.
 CHAOS_RUN = "byzsgd launch topologies/chaos.yaml --run-directory runs/chaos"
 
 # For each chart, the run, the label and the colour of its curves.

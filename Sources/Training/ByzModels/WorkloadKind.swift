@@ -67,8 +67,8 @@ extension FieldDeclaration where Owner: DataWorkload {
       "How training examples are divided among workers: `equal` (random shares of equal size), `dirichlet:alpha=0.1` "
         + "(shares of each class from a Dirichlet distribution; a smaller alpha gives more label skew), "
         + "`classes:count=1` (mostly one class for each worker), `sizes:exponent=1` (random shares of decreasing "
-        + "size), or `own` (all examples in the node's own directory). [Non-IID data](../non-iid-data.md) "
-        + "explains them, and how to list the shares."
+        + "size), or `own` (all examples in the node's own directory). `byzsgd check --all` lists the shares. "
+        + "[Non-IID data](../non-iid-data.md) has the remedies for label skew."
     ).inDigest(rank: digestRank) { owner, _ in owner[keyPath: path].digestInput }
   }
 }

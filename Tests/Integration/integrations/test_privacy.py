@@ -519,7 +519,7 @@ def test_the_guide(tmp_path):
     (tmp_path / "topologies").symlink_to(root / "topologies")
     (tmp_path / "Datasets").symlink_to(root / "Datasets")
     synthetic, limit, second_ledger, statement, own_loop = re.findall(r"```sh\n(.*?)```", guide, re.S)
-    # The example that the guide links to stands in for the run on real data.
+    # An example stands in for the run on real data.
     real_run = "BYZSGD_LEDGER=patients byzsgd simulate topologies/examples/digits/private.yaml\n"
     commands = "python3 invent.py\n" + synthetic + limit + second_ledger + real_run + statement + own_loop
     commands = re.sub("simulate .*", r"\g<0> --set training.steps=2 --set training.batch=16", commands)

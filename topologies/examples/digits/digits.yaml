@@ -1,5 +1,5 @@
 # Your own model: a convolutional network on MNIST, which digits.py has in PyTorch. One server and two workers are
-# Byzantine. Documentation/your-model.md explains it.
+# Byzantine. Documentation/your-model.md explains such programs.
 name: digits
 seed: 1
 model: {python: digits.py}

@@ -1,5 +1,5 @@
 # Each of seven sites protects its 8,571 images of MNIST with differential privacy. It needs `pip install opacus`.
-# Documentation/privacy.md explains it.
+# Documentation/privacy.md explains such runs.
 name: private
 seed: 1
 model: {python: private.py}

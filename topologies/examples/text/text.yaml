@@ -1,5 +1,5 @@
 # A small transformer that learns to write, letter by letter; text.py has it. One server and two workers are Byzantine.
-# Documentation/your-model.md explains it.
+# Documentation/your-model.md explains such programs.
 name: text
 seed: 1
 model: {python: text.py}
