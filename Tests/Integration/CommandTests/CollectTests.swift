@@ -1,5 +1,6 @@
 import ByzHistory
 import ByzRunStore
+import ByzSystem
 import Foundation
 import TestSupport
 import Testing
@@ -44,6 +45,19 @@ import Testing
     // A second time it would overwrite that.
     let again = try collect((0..<3).map(host))
     #expect(again.status == 64 && again.errors.contains("the directory is not empty"))
+  }
+
+  /// Without the comparison, only an honest site that the rule has left out might be named.
+  @Test func archivesLackTheComparisonOfData() throws {
+    let (launched, archive, unpacked) = (directory["launched"], directory["all.tar"], directory["unpacked"])
+    let job = ["\(Repository.root)/topologies/mnist.yaml", "--set", "training.steps=3", "--set", "faults={}"]
+    try Running(["launch", "--quiet", "--run-directory", launched] + job).succeed()
+    let warning = "cannot name a site whose data seem wrong"
+    #expect(try !collect([launched]).errors.contains(warning))
+    try FileManager.default.removeItem(atPath: directory["whole"])
+    try Running(["collect", launched, "--pack", archive]).succeed()
+    #expect(try ChildProcess.run(["tar", "--extract", "--file=\(archive)", "--one-top-level=\(unpacked)"]).errors == "")
+    #expect(try collect([unpacked]).errors.contains(warning))
   }
 
   @Test func hostsThatDoNotAnswer() throws {

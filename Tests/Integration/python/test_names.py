@@ -90,6 +90,11 @@ def test_a_site_may_lack_the_last_classes():
         ((TABLE, [2]), (TABLE.rename(columns={"age": "Age"}), [2]), "the run lacks 'Age'; this site lacks 'age'"),
         (Scans(*CLASSES), Scans("asthma", "gout"), "'gout' is number 1 here and 2 in the run"),
         ((TABLE, categorical("gout", CLASSES)), (TABLE, ["mumps"]), "has the class 'mumps'"),
+        (
+            (TABLE, categorical("gout", CLASSES)),
+            (pandas.concat([TABLE, TABLE]), pandas.Series(["flu", None])),
+            "no text as the class of its example 2",
+        ),
         ((TABLE, [2]), (TABLE, ["flu"]), "the targets are texts: pass the list"),
         ((TABLE.to_numpy(float), [2]), (TABLE, [2]), "the topology has none to compare them with"),
     ],

@@ -113,6 +113,12 @@ class Alignment:
             self._find_classes(targets.categories)
         if not self._numbers or not any(isinstance(target, str) for target in targets):
             return targets
+        gaps = [row for row, name in enumerate(targets) if not isinstance(name, str)]
+        if gaps and not self.is_private:
+            raise ProgramError(
+                f"{self._origin} has no text as the class of its example {gaps[0] + 1}, counted from 1: "
+                "fill in or remove such examples"
+            )
         numbers = [self._number(name) for name in targets]
         self.excluded.update(row for row, number in enumerate(numbers) if number is None)
         return np.array([number or 0 for number in numbers], np.int64)

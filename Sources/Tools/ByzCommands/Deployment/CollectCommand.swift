@@ -72,7 +72,13 @@ struct CollectCommand: Command {
     let collection = try checkingUsage {
       try RunCollection(topology, from: sources, into: directory, display: display)
     }
-    return try terminal.output.report(collection.run(), directory)
+    let status = try terminal.output.report(collection.run(), directory)
+    if topology.comparesData, directory.dataReports(in: topology).isEmpty {
+      note(
+        "warning: this summary cannot name a site whose data seem wrong, since archives leave that comparison out; "
+          + "see the summary of your own run")
+    }
+    return status
   }
 
   /// The user's topology, in which omitted fields have the values with which the nodes ran.
