@@ -28,6 +28,11 @@ extension Topology {
     }
   }
 
+  /// `training.balance`, with the condition on which it has an effect.
+  package var balanceText: String {
+    training.balance.rawValue + (training.balance == .adjusted && drawsOwnBatches ? " if the program calls adjust" : "")
+  }
+
   /// For an app, that is known before it has described itself.
   private var drawsOwnBatches: Bool { model.hasOwnRounds || model.loop.drawsOwnBatches }
 

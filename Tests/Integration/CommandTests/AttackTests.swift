@@ -69,6 +69,17 @@ import Testing
     #expect(calls.isSuperset(of: ["5-worker-0", "5-server-0", "7-server-0", "7-server-3"]), "\(calls)")
   }
 
+  @Test(.needsNumPy) func aSearchTriesTheUsersOwnAttack() throws {
+    let file = try temporary.write("def far(honest, by=1):\n    return honest[0] + by\n", to: "own.py")
+    let own = "python:\(file):far:by=100"
+    let options = ["--rules", "average", "--attacks", "mimic,\(own)", "--seeds", "1", "--json"]
+    let worst = try decode(Cases.self, attack(options)).rules[0].worst
+    #expect(worst.attack == own)
+    let replay = worst.runs[0].command.split(separator: " ").dropFirst().map { String($0) }
+    let summary = try decode(Summary.self, Running(replay + ["--json", "--run-directory", temporary["replay"]]).wait())
+    #expect(summary.loss == worst.runs[0].value)
+  }
+
   @Test func theWorstCaseIsRepeatedAndCanBeReplayed() throws {
     let options = [
       "--rules", "average,mda", "--attacks", "reversed,fall-of-empires,server-reversed", "--seeds", "2", "--json",
@@ -134,8 +145,11 @@ import Testing
   }
 
   @Test func aQuickSearchReplacesAttacksThatDoNotApply() throws {
-    let cases = try decode(Cases.self, attack(["--quick", "--json"]))
-    #expect(cases.rules[0].attacks.count == 5 + 5)
+    let result = try attack(["--quick", "--json"])
+    let attacks = try decode(Cases.self, result).rules[0].attacks
+    #expect(attacks.count == 5 + 5)
+    #expect(attacks.contains { $0.attack == "smoothed-fang:disguise=3" })
+    #expect(result.errors.contains("--quick tries only a few attacks"))
   }
 
   @Test func whatTheTopologyDoesNotPermitIsListed() throws {

@@ -56,7 +56,8 @@ import Testing
     #expect(try !collect([launched]).errors.contains(warning))
     try FileManager.default.removeItem(atPath: directory["whole"])
     try Running(["collect", launched, "--pack", archive]).succeed()
-    #expect(try ChildProcess.run(["tar", "--extract", "--file=\(archive)", "--one-top-level=\(unpacked)"]).errors == "")
+    #expect(
+      try ChildProcess.run(["tar", "--extract", "--file=\(archive)", "--one-top-level=\(unpacked)"]).errors == "")
     #expect(try collect([unpacked]).errors.contains(warning))
   }
 

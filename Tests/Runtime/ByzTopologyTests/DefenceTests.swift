@@ -52,6 +52,13 @@ import Testing
     #expect(try Examples.read(Examples.analytic, set: workers + assignments).training.balance == expected)
   }
 
+  @Test(arguments: [(program, false), (script, true), ("model={flower: app}", true)])
+  func theOverviewSaysIfAProgramMustAdjustItself(model: String, mustAsk: Bool) throws {
+    let topology = try Examples.read(Examples.analytic, set: ["workers={count: 4, byzantine: 1}", model])
+    let line = "balance: adjusted\(mustAsk ? " if the program calls adjust" : "")\n"
+    #expect(TopologyReport(topology, file: "t.yaml").overview.contains(line))
+  }
+
   @Test(
     arguments: [
       (["training={steps: 10, local_steps: 2, cooldown_steps: 21}"], "cooldown_steps: must be at most the run's 20"),

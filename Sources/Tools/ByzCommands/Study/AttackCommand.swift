@@ -50,7 +50,8 @@ struct AttackCommand: Command {
   @Option(
     help: ArgumentHelp(
       "Try only some of \(TriedAttack.all.map(\.name).joined(separator: ", ")). "
-        + "They take the parameters of their faults, as in lock-out:label=3. Repeatable.", valueName: "attack,attack"
+        + "They take the parameters of their faults, as in lock-out:label=3. Your own is python:FILE.py:NAME. "
+        + "Repeatable.", valueName: "attack,attack"
     ))
   var attacks: [String] = []
 
@@ -92,6 +93,7 @@ struct AttackCommand: Command {
     }
     ResultFile.write(.directory, RunDirectory.shown(path))
     try StandardOutput.write(terminal.json ? JSON.text(of: cases) : Data(cases.text.utf8))
+    if quick, attacks.isEmpty { note("--quick tries only a few attacks; omit it before you rely on a worst case") }
     let violations = (minAccuracy ?? maxLoss).map(cases.violations) ?? []
     guard violations.isEmpty else { throw Failure(description: violations.joined(separator: "\n")) }
     guard cases.failures.isEmpty else {
@@ -114,8 +116,10 @@ struct AttackCommand: Command {
     let rules = Self.items(of: rules)
     let defences = try Defence.all(of: rules, with: settings.map(Self.comparedField))
     let chosen = try chosenAttacks()
-    let consent = rules.reduce(try code.choice().consent(beside: topology, assignments: fields.assignments)) {
-      $0.adding(optionsOf: topology, assignments: ["training.aggregation=\($1)"])
+    var consent = try code.choice().consent(beside: topology, assignments: fields.assignments)
+    for rule in rules { consent = consent.adding(optionsOf: topology, assignments: ["training.aggregation=\(rule)"]) }
+    for attack in chosen {
+      consent = consent.adding(optionsOf: topology, assignments: [], faults: ["worker-0=\(attack.name)"])
     }
     var source = AttackPlan.Source(
       path: topology, assignments: fields.assignments + arguments.assignments, code: code.files, consent: consent)

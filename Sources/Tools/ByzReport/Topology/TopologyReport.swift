@@ -399,7 +399,7 @@ extension TopologyReport {
         aggregation: \(topology.aggregation)\(rounding)
         \(([schedule] + momentum).joined(separator: "\n  "))
         intervals in steps: \(intervals)
-        balance: \(training.balance.rawValue)\(publicExamples ?? "")
+        balance: \(topology.balanceText)\(publicExamples ?? "")
         protocol: \(protocolSummary)
         privacy: \(privacy ?? "none; any server can recover training examples")
       """

@@ -18,20 +18,25 @@ package struct TriedAttack: Hashable, Sendable {
   }
 
   /// The attack of `all` with this name; nil if there is none. Parameters, as in `lock-out:label=3`, replace its own.
+  /// Workers can also run a function in Python.
   package init?(named name: String) {
+    if name.hasPrefix("python:") {
+      self.init(name)
+      return
+    }
     guard let known = Self.all.first(where: { $0.name == name.prefix { $0 != ":" } }) else { return nil }
     let parameters = name.dropFirst(known.name.count)
     self = parameters.isEmpty ? known : TriedAttack(known.faultName + parameters, of: known.roles)
   }
 
-  /// The attacks of workers, the strongest first, and then those of servers alone.
+  /// The attacks of workers, and then those of servers alone. The first are strong ones of different kinds.
   package static let all: [TriedAttack] = [
     .init("last-step"), .init("split-growth", of: [.worker, .server]), .init("lock-out"), .init("spare-public"),
-    .init("equivocating-growth"),
-    .init("resonant-inflation"), .init("resonant-growth"), .init("split-view", of: [.worker, .server]),
+    .init("smoothed-fang:disguise=3"), .init("resonant-inflation"), .init("resonant-growth"),
+    .init("equivocating-growth"), .init("split-view", of: [.worker, .server]),
     .init("wedge", of: [.worker, .server]), .init("false-votes", of: [.worker, .server]),
     .init("shut-out", of: [.worker, .server]), .init("false-shares"), .init("lock-out:disguise=3"),
-    .init("smoothed-fang:disguise=3"), .init("resonant-growth:disguise=4"),
+    .init("resonant-growth:disguise=4"),
     .init("split-view:withhold=1,turn=0", of: [.worker, .server]), .init("lock-out:onset=0"), .init("burst-inflation"),
     .init("smoothed-fang"), .init("little-is-enough", with: "search=1"),
     .init("burst-inflation:every=0,weight=1,window=20"), .init("fang"),
