@@ -49,7 +49,9 @@ import Testing
 
   /// Without the comparison, only an honest site that the rule has left out might be named.
   @Test func archivesLackTheComparisonOfData() throws {
-    let (launched, archive, unpacked) = (directory["launched"], directory["all.tar"], directory["unpacked"])
+    let launched = directory["launched"]
+    let archive = directory["all.tar"]
+    let unpacked = directory["unpacked"]
     let job = ["\(Repository.root)/topologies/mnist.yaml", "--set", "training.steps=3", "--set", "faults={}"]
     try Running(["launch", "--quiet", "--run-directory", launched] + job).succeed()
     let warning = "cannot name a site whose data seem wrong"
