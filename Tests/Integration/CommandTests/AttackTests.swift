@@ -72,8 +72,10 @@ import Testing
   @Test(.needsNumPy) func aSearchTriesTheUsersOwnAttack() throws {
     let file = try temporary.write("def far(honest, by=1):\n    return honest[0] + by\n", to: "own.py")
     let own = "python:\(file):far:by=100"
-    let options = ["--rules", "average", "--attacks", "mimic,\(own)", "--seeds", "1", "--json"]
-    let worst = try decode(Cases.self, attack(options)).rules[0].worst
+    let options = ["--rules", "average", "--attacks", "python:\(file):far,\(own)", "--seeds", "1", "--json"]
+    let result = try attack(options)
+    #expect(result.status == 0, "\(result.errors)")
+    let worst = try decode(Cases.self, result).rules[0].worst
     #expect(worst.attack == own)
     let replay = worst.runs[0].command.split(separator: " ").dropFirst().map { String($0) }
     let summary = try decode(Summary.self, Running(replay + ["--json", "--run-directory", temporary["replay"]]).wait())

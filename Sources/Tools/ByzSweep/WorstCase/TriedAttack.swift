@@ -81,7 +81,8 @@ package struct TriedAttack: Hashable, Sendable {
   func arguments(in quorums: Quorums, absent: Int, by workers: [NodeID]? = nil) -> [String] {
     let canBeTold = FaultCatalogue.named(faultName)?.parameters.contains { $0.name == "absent" } == true
     let isTold = absent > 0 && canBeTold && !fault.contains("absent=")
-    let told = fault + (isTold ? "\(fault == faultName ? ":" : ",")absent=\(absent)" : "")
+    let hasParameters = faultName == "python" ? fault.contains("=") : fault != faultName
+    let told = fault + (isTold ? "\(hasParameters ? "," : ":")absent=\(absent)" : "")
     return roles.flatMap { role in
       let nodes = quorums.group(of: role)
       let first = NodeID(role, nodes.index(at: nodes.count - nodes.byzantine))
