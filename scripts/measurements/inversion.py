@@ -37,10 +37,12 @@ NOISE_MARGIN = 1.5
 RECOVERED_CORRELATION_MIN = 0.99
 SHOWN_IMAGES = 16
 
-WITHOUT_PRIVACY = "no privacy"
+EXACT = "no privacy, `float32`"
+WITHOUT_PRIVACY = "no privacy, the default `int8`"
 WITH_PRIVACY = "DP-SGD, epsilon 3"
 # DP-SGD clips each example's gradient in place of the batch's. 0.1 is the least noise that a topology can set.
 SETTINGS = {
+    EXACT: ["training.precision=float32"],
     WITHOUT_PRIVACY: [],
     "DP-SGD, noise multiplier 0.1": ["training.gradient_clip=null", "training.privacy={clip: 1, noise: 0.1}"],
     WITH_PRIVACY: ["training.gradient_clip=null", "training.privacy={clip: 1, epsilon: 3, delta: 1.0e-5}"],
@@ -59,7 +61,8 @@ class Matches:
 def simulate(settings, directory):
     """Trains without attackers, records the run in `directory`, and returns its summary."""
     recorder = ROOT / "scripts/measurements/inversion_recorder.py"
-    job = own("observed") + fields(f"training.steps={STEPS}", *settings)
+    # To count its classes, a worker would read images that are in no batch.
+    job = own("observed") + fields(f"training.steps={STEPS}", "training.balance=none", *settings)
     job += [
         f"--code={recorder}",
         f"--fault=worker-{RECORDING_WORKER}=python:{recorder}:record:known={RECORDING_WORKER}",
@@ -111,9 +114,9 @@ def invert(gradient, model):
     rows -= weights * np.vdot(rows[:, BLACK], weights[:, BLACK]) / np.vdot(weights[:, BLACK], weights[:, BLACK])
     noise_singular_value = rows[:, BLACK].std() * (np.sqrt(UNITS) + np.sqrt(PIXELS))
     _, singular_values, basis = np.linalg.svd(rows, full_matrices=False)
-    # Noise can hide the rank, so the search also tries as many directions as a usual batch has images.
+    # Noise and rounding can hide the rank, so the search also tries as many directions as a batch has images, and all.
     rank = np.count_nonzero(singular_values > NOISE_MARGIN * noise_singular_value)
-    found = [sparse_vectors(basis[:count].astype(np.float32)) for count in sorted({rank, BATCH} - {0})]
+    found = [sparse_vectors(basis[:count].astype(np.float32)) for count in sorted({rank, BATCH, UNITS} - {0})]
     return np.vstack([*found, rows, -rows])
 
 
@@ -159,10 +162,14 @@ def measure(name, directory, images):
     return (name, *score(batches), *score(controls), percent(summary["accuracy"])), batches[len(batches) // 2]
 
 
-def draw(plain, private):
+def draw(shown):
     """Shows the first images of a batch of each run, whether or not they were recovered."""
-    figure = Figure(figsize=(9, 3), layout="constrained")
-    panels = {"Without differential privacy": plain, "With differential privacy (epsilon 3)": private}
+    figure = Figure(figsize=(9, 4.5), layout="constrained")
+    panels = {
+        "Without differential privacy, in float32": shown[EXACT],
+        "Without differential privacy, in the default int8": shown[WITHOUT_PRIVACY],
+        "With differential privacy (epsilon 3)": shown[WITH_PRIVACY],
+    }
     for axes, (title, matches) in zip(figure.subplots(len(panels)), panels.items()):
         tiles = [
             [(image / image.max()).reshape(SIDE, SIDE) for image in row[:SHOWN_IMAGES]]
@@ -186,7 +193,7 @@ def inversion():
         with tempfile.TemporaryDirectory() as directory:
             row, shown[name] = measure(name, pathlib.Path(directory), images)
         yield row
-    draw(shown[WITHOUT_PRIVACY], shown[WITH_PRIVACY])
+    draw(shown)
 
 
 TABLES = (inversion,)

@@ -22,8 +22,7 @@ BLOCK = re.compile(rf"^{START}([a-z0-9-]+) -->\n(?:(?!{START}).)*?^{END}$", re.M
 class Result:
     # The last commit that had changed the program.
     commit: str
-    # None if it was not recorded.
-    cpu: str | None
+    cpu: str
     header: list[str]
     rows: list[list[str]]
 
@@ -44,7 +43,7 @@ class Result:
 
     def markdown(self, name):
         table = [f"| {' | '.join(row)} |" for row in [self.header, ["---"] * len(self.header), *self.rows]]
-        caption = f"*`scripts/measure {name}`" + (f", on {self.cpu}*" if self.cpu else "*")
+        caption = f"*`scripts/measure {name}`, on {self.cpu}*"
         return "\n".join([f"{START}{name} -->", "", *table, "", caption, "", END])
 
 
