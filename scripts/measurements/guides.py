@@ -23,20 +23,24 @@ def privacy_cost():
     """the accuracy with differential privacy, without attack and under the worst of five"""
     rules = "guarded-mda", "smea", "caf"
     program = f"--code={ROOT}/topologies/examples/digits/private.py"
-    delayed = fields("simulation.slow_ms={worker-0: 300, worker-1: 300}")
-    columns = {f"`{rule}`": (rule, []) for rule in rules} | {f"`{rules[0]}`, delayed workers": (rules[0], delayed)}
-    yield "epsilon", *columns
+    plain = "none,resonant-inflation,burst-inflation,min-max,little-is-enough,early lock-out"
+    delaying = "delays and resonant-inflation,delays and burst-inflation,delays and min-max"
+    yield "epsilon", *(f"`{rule}`" for rule in rules), f"`{rules[0]}`, attacked with delays"
     with tempfile.TemporaryDirectory() as state:
         output(PROGRAM, "ledger", "grid", "--limit=none", XDG_STATE_HOME=state)
 
-        def cell(epsilon, rule, options):
-            only = {"training.privacy.epsilon": epsilon, "training.aggregation": rule}
-            _, rows = sweep("privacy", program, *options, only=only, XDG_STATE_HOME=state, BYZSGD_LEDGER="grid")
-            unattacked, *attacked = grouped(rows, "training.aggregation")[rule,]
+        def accuracies(epsilon, rule, attacks):
+            only = {"training.privacy.epsilon": epsilon, "training.aggregation": rule, "attack": attacks}
+            _, rows = sweep("privacy", program, only=only, XDG_STATE_HOME=state, BYZSGD_LEDGER="grid")
+            return grouped(rows, "training.aggregation")[rule,]
+
+        def cell(epsilon, rule):
+            unattacked, *attacked = accuracies(epsilon, rule, plain)
             return f"{percent(unattacked)}; {percent(min(attacked))}"
 
         for epsilon in 3, 1.2, 0.5:
-            yield epsilon, *(cell(epsilon, *column) for column in columns.values())
+            cells = [cell(epsilon, rule) for rule in rules]
+            yield epsilon, *cells, percent(min(accuracies(epsilon, rules[0], delaying)))
 
 
 def server_optimizers():

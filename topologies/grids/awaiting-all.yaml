@@ -10,5 +10,12 @@ axes:
   delayed:
     none: {simulation.slow_ms: {}}
     two: {simulation.slow_ms: {worker-0: 300, worker-1: 300}}
-  "faults.worker-5-6": [lock-out, resonant-inflation, burst-inflation]
+  # With absent=2, the attackers expect that two honest momentums are missing.
+  "faults.worker-5-6":
+    - lock-out
+    - resonant-inflation
+    - burst-inflation
+    - "lock-out:absent=2"
+    - "resonant-inflation:absent=2"
+    - "burst-inflation:absent=2"
 columns: "faults.worker-5-6"

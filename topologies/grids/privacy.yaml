@@ -16,5 +16,14 @@ axes:
     min-max: {faults: {worker-5-6: min-max}}
     little-is-enough: {faults: {worker-5-6: little-is-enough}}
     early lock-out: {faults: {worker-5-6: "lock-out:onset=0"}}
+    delays and resonant-inflation:
+      faults: {worker-5-6: "resonant-inflation:absent=2"}
+      simulation.slow_ms: {worker-0: 300, worker-1: 300}
+    delays and burst-inflation:
+      faults: {worker-5-6: "burst-inflation:absent=2"}
+      simulation.slow_ms: {worker-0: 300, worker-1: 300}
+    delays and min-max:
+      faults: {worker-5-6: "min-max:absent=2"}
+      simulation.slow_ms: {worker-0: 300, worker-1: 300}
   training.aggregation: [guarded-mda, smea, caf]
 columns: training.aggregation
