@@ -25,7 +25,7 @@ def verdict(model, digest):
     return script.stdout + script.stderr
 
 
-def rewrite(model, change):
+def rewrite(model, change, spell=str.encode):
     """Changes the header, and removes the checksum, as a forger would."""
     content = model.read_bytes()
     start = 8 + int.from_bytes(content[:8], "little")
@@ -33,7 +33,7 @@ def rewrite(model, change):
     metadata = header["__metadata__"]
     del metadata["crc32"]
     change(header[json.loads(metadata["common"])[0]], metadata)
-    text = json.dumps(header).encode()
+    text = spell(json.dumps(header))
     model.write_bytes(len(text).to_bytes(8, "little") + text + content[start:])
 
 
@@ -43,6 +43,17 @@ def replacing(old, new):
         metadata["certificate"] = metadata["certificate"].replace(old, new, 1)
 
     return change
+
+
+def setting(**members):
+    def change(tensor, metadata):
+        metadata["certificate"] = json.dumps({**json.loads(metadata["certificate"]), **members})
+
+    return change
+
+
+def adding_signature(name, signature):
+    return replacing('"signatures":{', f'"signatures":{{"{name}":{json.dumps(signature)},')
 
 
 @pytest.mark.parametrize("kind", ["launched", "site"])
@@ -63,6 +74,17 @@ CHANGES = {
     "unknown member": replacing("{", '{"approved_by":"all",'),
     "repeated member": replacing("{", '{"generation":7,'),
     "signature": replacing('"server-0":"', '"server-0":"x'),
+    "space in a signature": replacing('"server-0":"', '"server-0":" '),
+    "space in the terms": replacing('"terms":"', '"terms":" '),
+    "signer that is no node": adding_signature("auditor", "00"),
+    "signer with a leading zero": adding_signature("server-00", "00"),
+    "signature that is a number": adding_signature("server-9", 0),
+    "checksum": lambda tensor, metadata: metadata.update(crc32="0"),
+    "boolean generation": setting(generation=False),
+    "negative zero": replacing('"generation":0', '"generation":-0'),
+    "files as a list": setting(files=[]),
+    "half of a character": setting(term_settings="\ud800"),
+    "boolean offset": lambda tensor, metadata: tensor.update(data_offsets=[x or False for x in tensor["data_offsets"]]),
 }
 
 
@@ -71,6 +93,19 @@ def test_a_changed_header_is_refused(change, tmp_path):
     model, digest = sample("site", tmp_path)
     rewrite(model, change)
     assert verdict(model, digest).startswith("not certified: ")
+
+
+@pytest.mark.parametrize("spell", [lambda text: f" {text}".encode(), lambda text: text.encode("utf-16-le")])
+def test_a_header_has_one_spelling(spell, tmp_path):
+    model, digest = sample("launched", tmp_path)
+    rewrite(model, lambda tensor, metadata: None, spell)
+    assert verdict(model, digest).startswith("not certified: ")
+
+
+def test_the_signature_of_a_node_that_the_run_lacks_does_not_matter(tmp_path):
+    model, digest = sample("launched", tmp_path)
+    rewrite(model, adding_signature("server-9", "00"))
+    assert verdict(model, digest).startswith("certified: ")
 
 
 def test_other_files_are_refused_with_a_reason(tmp_path):
