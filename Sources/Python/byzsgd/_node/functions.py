@@ -10,7 +10,7 @@ import inspect
 import mmap
 import os
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from types import ModuleType
 from typing import Any, NoReturn
 
@@ -48,11 +48,12 @@ def perform(request: dict[str, Any], bridge: Bridge, memory: mmap.mmap | None) -
     length = request["length"]
     label = f"{request['location']}:{request['name']}"
     function = find(request["location"], request["name"])
+    withheld = request.get("withheld", ())
     if count == 0:
         # Only checks that the function exists and that its parameters can get values.
         is_class = inspect.isclass(function)
         possible = CONSTRUCTOR_FACTS if is_class else COMMON_FACTS + RULE_FACTS + ATTACK_FACTS
-        matching(function, dict.fromkeys(possible), request["parameters"], label)
+        matching(function, dict.fromkeys(possible), request["parameters"], label, withheld)
         return memory
     rows = count + sum(each["count"] for each in request["further"]) + 1
     if memory is None or len(memory) < 4 * rows * length:
@@ -66,7 +67,7 @@ def perform(request: dict[str, Any], bridge: Bridge, memory: mmap.mmap | None) -
         function = object_of(function, request, facts, label)
         facts = {name: value for name, value in facts.items() if name not in parameters}
         parameters = {}
-    result = function(inputs[:count], **matching(function, facts, parameters, label))
+    result = function(inputs[:count], **matching(function, facts, parameters, label, withheld))
     if result is None:
         raise ProgramError(f"{label} must return an array of {length} numbers, not None")
     result = np.asarray(result, dtype=np.float32)
@@ -189,9 +190,16 @@ def object_of(kind: type, request: dict[str, Any], facts: dict[str, Any], label:
 
 
 def matching(
-    function: Callable[..., Any], facts: dict[str, Any], parameters: dict[str, Any], label: str
+    function: Callable[..., Any],
+    facts: dict[str, Any],
+    parameters: dict[str, Any],
+    label: str,
+    withheld: Collection[str] = (),
 ) -> dict[str, Any]:
-    """The keyword arguments: all `parameters` of the topology, and the `facts` that the function names."""
+    """The keyword arguments: all `parameters` of the topology, and the `facts` that the function names.
+
+    `withheld` are the parameters in the topology that configure the fault, and not its function.
+    """
     is_class = inspect.isclass(function)
     # Reading a signature takes longer than a call with small vectors.
     if (label, is_class) not in _signatures:
@@ -204,6 +212,15 @@ def matching(
             raise ProgramError(f"{label} has no parameter '{name}'; it has {', '.join(sorted(defaults)) or 'none'}")
     values = {**facts, **parameters}
     for name, default in defaults.items():
+        if name in withheld:
+            raise ProgramError(f"{label} never gets '{name}', which is a parameter of the fault; rename yours")
+        # A default suggests another meaning of the name. ByzFL's classes have f=0, and mean the fact.
+        has_own_value = default is not None and default is not inspect.Parameter.empty
+        if has_own_value and name in facts and name not in parameters and not label.startswith(f"{MODULE}:"):
+            raise ProgramError(
+                f"{label} has a default for '{name}', the name of a value of the run; rename the parameter, or remove "
+                "its default to get that value"
+            )
         if default is inspect.Parameter.empty and name not in values:
             offer = f"a constructor can get {', '.join(facts)}, and __call__ the rest" if is_class else OFFER
             raise ProgramError(f"{label} gets no value for '{name}': {offer}; for a number, append :{name}=1")
