@@ -50,6 +50,11 @@ def loader(collate):
     return lambda _: DataLoader(list(zip(*rows())), 10, collate_fn=collate)
 
 
+def test_metrics_need_examples():
+    with pytest.raises(Failed, match="metrics= needs test="), training(test=None, metrics={"error": mse_loss}) as node:
+        node.train(1)
+
+
 def test_a_loader_of_graphs():
     options = {"model": lambda: GraphModel(4, 1), "data": loader(Graphs)}
     with training(**options) as node, pytest.raises(Failed, match="and the target, Graphs, and expects"):

@@ -561,6 +561,7 @@ def thawing(run, step, model):
         (lambda: byzsgd.join(np.zeros(1)), "byzsgd.tasks"),
         (lambda: byzsgd.join(nn.Linear(1, 1), epochs=0), "epochs= of byzsgd.join must be a whole number from 1"),
         (counting(lambda *_: byzsgd.join(nn.Linear(1, 1))), "called twice"),
+        (counting(lambda run, step, model: byzsgd.join(model, local="bias")), "local= cannot change during a run"),
         (counting(lambda run, *_: list(run.epochs(1, 5))), "has no state_dict and load_state_dict"),
         (counting(lambda run, *_: list(run.epochs(1, DataLoader([1])))), r"loader = run.loader\(loader\)"),
         (counting(lambda run, *_: len(run.loader([1]))), r"byzsgd.join\(model, epochs=10\)"),

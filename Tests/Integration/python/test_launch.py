@@ -19,7 +19,7 @@ from unittest import mock
 
 import byzsgd
 from byzsgd import _pickled
-from byzsgd._client import progress
+from byzsgd._client import progress, start
 
 # A trusted server and three workers, which know their gradients.
 SMALL = {
@@ -112,6 +112,7 @@ class Runs(Directory):
             ({**SMALL, "workers": {"count": -1}}, {}, "workers.count: must be"),
             ("no.yaml", {}, "cannot read no.yaml: no such file"),
             (SMALL, {"set": {"training.stepps": 3}}, "stepps"),
+            (SMALL, {"steps": 2, "set": {"training.steps": 3}}, "pass only one of them"),
             (SMALL, {"colour": "red"}, "Unknown option '--colour'"),
         ):
             with self.assertRaises(ValueError) as caught:
@@ -119,6 +120,13 @@ class Runs(Directory):
             self.assertIn(message, str(caught.exception))
             self.assertNotIn(os.getcwd(), str(caught.exception))
         self.assertEqual(os.listdir(), [])
+
+    def test_the_choice_of_a_sandbox_is_passed_on(self):
+        with mock.patch.object(start, "follow") as follow, mock.patch.object(start, "result"):
+            byzsgd.launch("job.yaml", sandbox=False)
+        follow.assert_called_once_with(["launch", "job.yaml", "--no-sandbox"])
+        hint = start.continuation(["run", "--code", "a.py", "--sandbox"])
+        self.assertEqual(hint, "to continue: byzsgd.resume('run', code=['a.py'], sandbox=True)")
 
     def test_bad_results(self):
         """A model that diverges is a result. A run that fails is none."""

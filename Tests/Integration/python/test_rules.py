@@ -380,6 +380,21 @@ class Aggregation(unittest.TestCase):
             np.testing.assert_allclose(found, expected, atol=1e-5)
         self.assertEqual(sorted(by_name), list("abcd"))
 
+    def test_state_that_the_rule_would_not_read_is_refused(self):
+        for rule, state, error in (
+            ("mda", {"memory": {}}, "memory is only for guarded-mda, but the rule is mda"),
+            ("multi-krum:keep=1", {"previous": np.zeros(5)}, "previous is only for centered-clipping"),
+            ("guarded-mda", {"senders": "abcde"}, "senders is only for memory"),
+        ):
+            with self.assertRaisesRegex(ValueError, error):
+                byzsgd.aggregate(np.eye(5), rule, 1, **state)
+
+    def test_adapters_clip_around_the_previous_aggregate(self):
+        rounds = Rounds({"centered-clipping": {"radius": 2}}, 0, (), np.asarray, lambda warning: None)
+        models = {"only": ({"weight": np.float32([100])}, True)}
+        changes = [rounds.combine({"weight": np.float32([0])}, models, seed)["weight"][0] for seed in range(2)]
+        np.testing.assert_allclose(changes[1] - changes[0], 2)
+
     def test_each_layer_has_its_own_allowance(self):
         """MDA gives 0.5 and the clamp 1. The second layer needs none of its large allowance."""
         rows = np.float32([[0, -100], [1, 100], [900, 0]])
@@ -424,6 +439,8 @@ class Catalogue(unittest.TestCase):
         for n, f in (3, 3), (0, 0):
             with self.assertRaisesRegex(ValueError, f"f from 0 to n - 1 .*, but n = {n}"):
                 byzsgd.rules(n, f)
+        with self.assertRaisesRegex(ValueError, "which need n"):
+            byzsgd.rules(f=2)
 
 
 class Attacks(unittest.TestCase):

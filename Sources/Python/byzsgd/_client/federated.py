@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 import byzsgd
 
 from .._roles import COUNTER, STATISTIC, TRAINED, UNNAMED, assigned, possible_statistics
-from .rules import plain_average_warning
+from .rules import READERS, plain_average_warning, rule_name
 from .vectors import listed
 
 if TYPE_CHECKING:
@@ -132,15 +132,9 @@ class Rounds:
             self._previous = None
             self._memory = {}  # A new model.
         roles = {name: role for name, role in self._assigned.items() if role == TRAINED}
-        self._previous = byzsgd.aggregate(
-            changes,
-            seed=seed,
-            previous=self._previous,
-            memory=self._memory,
-            senders=clients,
-            roles=roles,
-            **self._options,
-        )
+        state = {"previous": self._previous, "memory": self._memory, "senders": clients}
+        needed = {name: value for name, value in state.items() if READERS[name] == rule_name(self._options["rule"])}
+        self._previous = byzsgd.aggregate(changes, seed=seed, roles=roles, **needed, **self._options)
         self._warn_of_average(len(clients))
         self._memory = {client: self._memory[client] for client in clients if client in self._memory}
         return dict(self._previous)

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 # With more elements, no guarantee depends on their number.
 MAX_LENGTH = 1 << 40
 MAX_SEED = (1 << 64) - 1
+# The arguments of `aggregate` that carry state from round to round, and the rule that reads each.
+READERS = {"previous": "centered-clipping", "memory": "guarded-mda", "senders": "guarded-mda"}
 
 
 def aggregate(
@@ -105,8 +107,11 @@ def aggregate(
     threads = _integer(threads, "threads")
     previous = previous if previous is None else inputs.layers(previous, "previous")
     histories = {} if memory is None else _histories(memory, senders, inputs)
-    if not spelled.startswith(b"guarded-mda"):
-        histories = {}
+    for name, value in ("previous", previous), ("memory", memory):
+        if value is not None and rule_name(rule) != READERS[name]:
+            raise ValueError(f"{name} is only for {READERS[name]}, but the rule is {rule_name(rule)}")
+    if senders is not None and memory is None:
+        raise ValueError("senders is only for memory: pass memory={}, and the same dictionary in each round")
     pointers = _pointers(list(histories.values())) if histories else None
     sizes = np.array([inputs.rows[0][key].size for key in inputs.trained], np.intp)
 
@@ -136,6 +141,11 @@ def _max_tolerated(spelled: bytes, n: int) -> int:
             _call("aggregate", rows, spelled, f, 0, None, None, None, 0, 1)
             return f
     return 0
+
+
+def rule_name(rule: Specification) -> str:
+    """The name of a rule, without its parameters and pre-aggregations."""
+    return _spelled(rule).decode().partition("\n")[0].partition(":")[0].strip()
 
 
 def _histories(memory: dict[Any, Any], senders: Iterable[Hashable] | None, inputs: Vectors) -> dict[Any, Floats]:
@@ -259,6 +269,8 @@ def rules(n: int | None = None, f: int = 0, d: int | None = None, before: PreAgg
         (True, False)
     """
     if n is None:
+        if f or d is not None or before:
+            raise ValueError("f, d and before are only for the guarantees, which need n")
         return _catalogue()["rules"]
     steps = _spelled("", before).partition(b"\n")[2]
     return _catalogue(

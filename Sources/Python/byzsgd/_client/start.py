@@ -78,6 +78,8 @@ def start(
     """Calls the program's `command` for the file, text or dictionary `source`."""
     arguments = Arguments()
     kind = "grid" if command == "sweep" else "topology"
+    if steps is not None and "training.steps" in (fields or {}):
+        raise ValueError("steps is short for training.steps in set; pass only one of them")
     fields = {**({} if steps is None else {"training.steps": steps}), **(fields or {})}
     if words := options.pop("arguments", None):
         if isinstance(words, str):
@@ -92,6 +94,8 @@ def start(
             value = {field: ",".join(map(arguments.spelled, values)) for field, values in value.items()}
         if name == "rules":
             value = [arguments.spelled(rule) for rule in ([value] if isinstance(value, str) else value)]
+        if name == "sandbox" and value is False:
+            name, value = "no_sandbox", True
         arguments.add(name, value)
     if isinstance(source, dict):
         source = arguments.text({"name": kind, **source}) + "\n"
@@ -135,8 +139,10 @@ def continuation(resume: list[str] | None) -> str | None:
     if not resume:
         return None
     directory, *words = resume
+    # A flag can only be the last word.
+    sandbox = [f"sandbox={words.pop() == '--sandbox'}"] if len(words) % 2 else []
     options: dict[str, list[str]] = {}
     for name, value in zip(words[::2], words[1::2]):
         options.setdefault(name[2:], []).append(value)
-    arguments = [repr(directory), *(f"{name}={value!r}" for name, value in options.items())]
+    arguments = [repr(directory), *(f"{name}={value!r}" for name, value in options.items()), *sandbox]
     return f"to continue: byzsgd.resume({', '.join(arguments)})"

@@ -14,12 +14,13 @@ from .._data.names import Names
 from .._data.shares import Worker
 from .._errors import ProgramError
 from .._model.adjusted import AdjustedLabels
-from .._model.layout import as_module
+from .._model.layout import Layout, as_module
 from .._model.network import Network
 from .._model.tensors import describe
 from .._node.bridge import Bridge
 from .._node.labels import LabelExchange
 from .._node.messages import Description, EvaluationRequest
+from .._roles import LOCAL
 from .._worker.model_files import handle_file
 from .._worker.runtime import use_threads
 from .loader import Loader
@@ -272,7 +273,10 @@ def join(
         return JoinedRun(module, Worker(0, 1, 0, os.getcwd()), None)
     if bridge.joined:
         # The trainer of a second phase joins again.
-        if list(map(id, module.parameters())) == list(map(id, bridge.joined.loop.runtime.network.module.parameters())):
+        first = bridge.joined.loop.runtime.network.layout
+        if list(map(id, module.parameters())) == list(map(id, first.module.parameters())):
+            if set(Layout(first.module, local).chosen_local) - set(first.having(LOCAL)):
+                raise ProgramError("local= cannot change during a run: name these layers when the script first joins")
             return bridge.joined
         raise ProgramError(
             "byzsgd.join was called twice, but a run has one model: pass both at once, as in "

@@ -63,8 +63,8 @@ class Joining:
         loaders = trainer.fit_loop.epoch_loop.val_loop._data_source.instance
         test = (lambda: self._test(trainer, module, loaders)) if trainer.enable_validation else None
         validate = (lambda: self._validate(trainer)) if trainer.enable_validation else None
-        options: dict[str, Any] = {"validate": validate, **self._options}
-        self._run = join(module, test=test, **options)
+        options: dict[str, Any] = {"test": test, "validate": validate, **self._options}
+        self._run = join(module, **options)
         loop = self._run.loop
         if loop is None:
             return

@@ -65,6 +65,8 @@ class Program:
             raise ProgramError(f"loss= must be an object, not the class {name}: write {name}()")
         if self.scheduler and not self.optimizer:
             raise ProgramError("scheduler= needs optimizer=")
+        if self.metrics and not (self.test or self.validate):
+            raise ProgramError("metrics= needs test= or validate=, the examples on which they are measured")
 
     def make_model(self) -> torch.nn.Module:
         return require_module(self.model())
