@@ -114,7 +114,7 @@ def train(
             time, and sends the change of the parameters. The optimizer's state stays on the worker. The run's momentum
             is then off, unless the topology sets it.
         scheduler: A function that returns a scheduler for that optimizer, such as
-            `lambda optimizer: StepLR(optimizer, 100)`. If the function has a second parameter, that gets the number of
+            `lambda optimizer: StepLR(optimizer, 100)`. A second parameter without a default gets the number of
             the optimizer's steps in the whole run. The scheduler advances after each of these steps, and cannot depend
             on measurements, as `ReduceLROnPlateau` does.
         collate: A function that makes a batch from a list of examples, as in a DataLoader. Examples of unequal length

@@ -55,6 +55,11 @@ def test_metrics_need_examples():
         node.train(1)
 
 
+def test_a_loader_has_one_collate_function():
+    with pytest.raises(Failed, match="collate= would replace"), training(data=loader(Graphs), collate=list) as node:
+        node.train(1)
+
+
 def test_a_loader_of_graphs():
     options = {"model": lambda: GraphModel(4, 1), "data": loader(Graphs)}
     with training(**options) as node, pytest.raises(Failed, match="and the target, Graphs, and expects"):
