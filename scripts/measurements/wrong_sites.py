@@ -22,10 +22,11 @@ def images(mistake="none", culprit=0):
 
 
 def named(job, seed):
-    """The workers that a finding names, without those that attack."""
+    """The workers that a finding suspects, without those that attack."""
     summary = simulate(job, seed)
     honest = {worker["id"] for worker in summary["workers"] if worker["honest"]}
-    return {values.get("node") for finding in summary["findings"] for values in finding.values()} & honest
+    findings = [finding for finding in summary["findings"] if "hardly_used_worker" not in finding]
+    return {values.get("node") for finding in findings for values in finding.values()} & honest
 
 
 def row(data, title, cases, seeds):

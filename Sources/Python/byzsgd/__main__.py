@@ -233,7 +233,7 @@ if __name__ == "__main__":
         sys.path[0] = os.path.dirname(package)
         from byzsgd import _errors
         from byzsgd._node import bridge as _bridge
-        from byzsgd._node import process, secret
+        from byzsgd._node import inputs, process, secret
     except ModuleNotFoundError as error:
         fail(missing(error))
     if program == "--functions":
@@ -245,6 +245,9 @@ if __name__ == "__main__":
     sys.path.append(os.path.dirname(package))
     bridge = _bridge.Bridge.open()
     bridge.explain = explain
+    if bridge.lists_inputs:
+        code = program if "app" in order else os.path.dirname(program)
+        bridge.inputs = inputs.Inputs(copies=[os.getcwd(), code] if order else [])
     try:
         if program == "--functions":
             from byzsgd._node import functions

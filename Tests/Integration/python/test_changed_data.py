@@ -95,11 +95,38 @@ def test_a_sweep_repeats_its_runs_only_if_data_have_changed():
     assert "100" in sweep()
 
 
+def test_a_sweep_notices_files_outside_of_the_data_directory():
+    def sweep():
+        return output_of(COMMAND, "sweep", "grid.yaml", "--directory=sweep", "--format=csv")
+
+    pathlib.Path("empty").mkdir()
+    pathlib.Path("grid.yaml").write_text("topology: job.yaml\nset: {data.path: empty}\naxes: {seed: [1]}\nmetric: loss")
+    sweep()
+    write(target=104)
+    assert "100" in sweep()
+    assert pathlib.Path("sweep/results-1.csv").exists()
+
+
+def test_named_data_must_be_used():
+    def error_of(*arguments):
+        return subprocess.run([COMMAND, *arguments], capture_output=True, text=True).stderr
+
+    pathlib.Path("new").mkdir()
+    assert "--data: the program has neither" in error_of("try", "program.py", "--set=training.steps=2", "--data=new")
+    [run] = pathlib.Path("runs").iterdir()
+    evaluate = "evaluate", run, "program.py", "--validation"
+    assert "--data: the program has neither" in error_of(*evaluate, "--data=new")
+    output_of(COMMAND, *evaluate, "--data=data")
+    pathlib.Path("program.py").write_text(COUNTING.replace("if task.gradient:", "if task.worker and task.worker.path:"))
+    output_of(COMMAND, *evaluate, "--data=new")
+
+
 FROZEN = """
 import byzsgd, sys, torch
 def model():
-    layers = torch.nn.Sequential(torch.nn.Linear(1, 1).requires_grad_(False), torch.nn.Linear(1, 1))
-    layers[0].bias.data *= float(open("scale.txt").read())
+    layers = torch.nn.Sequential(torch.nn.Linear(1, 50).requires_grad_(False), torch.nn.Linear(50, 1))
+    # None of these is among the samples.
+    layers[0].bias.data[1:7] *= float(open("scale.txt").read())
     return layers
 byzsgd.train(model, torch.nn.MSELoss(), lambda worker: (torch.ones(4, 1), torch.ones(4, 1)))
 """

@@ -21,6 +21,23 @@ from byzsgd._node.messages import FileRequest
 from byzsgd._worker.model_files import additions
 
 
+def test_projections_see_each_part_of_a_tensor_but_no_rounding():
+    tensor = torch.randn(300, 1001, generator=torch.Generator().manual_seed(1))
+    own = torch.tensor(frozen.projections(tensor))
+
+    def difference(other):
+        return (torch.tensor(frozen.projections(other)) - own).norm() / own.norm()
+
+    assert difference(tensor.bfloat16()) < 0.005
+    assert difference(tensor[[1, 0, *range(2, 300)]]) > 0.02
+    assert difference(torch.cat([tensor[:-1], -tensor[-1:]])) > 0.02
+
+
+def test_projections_are_those_of_stored_topologies():
+    numbers = frozen.projections(torch.tensor([1.0, -2.0, torch.inf]))
+    assert [round(number) for number in numbers] == [5774, 2186, -3437, -8671, -824]
+
+
 class Model(nn.Module):
     def __init__(self):
         super().__init__()

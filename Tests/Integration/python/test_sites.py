@@ -657,6 +657,8 @@ def test_a_report_is_private_or_fit_to_send(loose, site):
     site.launch()
     assert stat.S_IMODE((site.path / "runs/run").stat().st_mode) == 0o700
     site("report runs/run")
+    assert MARKER not in (site.path / "report.html").read_text()
+    site("report runs/run --quote-program")
     report = (site.path / "report.html").read_text()
     assert report.index("This report is private") < report.index("<h1") < report.index(MARKER)
     site("collect topology.yaml beta=runs/run --run-directory whole")

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from .._errors import ProgramError
+from .._node.inputs import NodeWithData
 from .columns import column, columns, each, rows, take
 from .streams import Stream, is_instance, is_stream
 
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 PUBLIC = "public"
 
 
-class Worker:
+class Worker(NodeWithData):
     """Tells your program which worker it serves, and where that worker's data are.
 
     The functions `data` and `validate` of `byzsgd.train` get one. In a script, it is `run.worker`.
@@ -38,7 +39,7 @@ class Worker:
         self.index = index
         self.count = count
         self.seed = seed
-        self.path = path
+        self._path = path
         self.partition = partition
         # The number of the worker's examples by class, or in total if classes are unknown.
         self.examples: list[int] | None = None

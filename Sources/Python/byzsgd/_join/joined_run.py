@@ -292,6 +292,7 @@ def join(
             has_own_loop=True,
             may_test=test is not None,
             may_validate=validate is not None,
+            frozen_projections=network.frozen_projections(),
         ),
         handle_file=partial(handle_file, network),
     )

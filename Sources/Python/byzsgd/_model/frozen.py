@@ -11,6 +11,11 @@ from numpy.typing import NDArray
 from .tensors import real
 
 INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
+# Masks contain infinities or the largest number, but vectors must remain finite when they are rounded to 16 bits.
+MAX_VALUE = 1e4
+# In elements. A piece of whole rows fits into a processor's cache.
+ROW_LENGTH = 1024
+PIECE_LENGTH = 256 * ROW_LENGTH
 
 
 class Fingerprint:
@@ -79,8 +84,32 @@ def positions(tensor: torch.Tensor) -> torch.Tensor:
 def samples(tensor: torch.Tensor) -> NDArray[np.float32]:
     """Eight evenly spaced elements of a tensor, or all if it has fewer."""
     flat = real(tensor.detach()).reshape(-1)
-    # Masks contain infinities or the largest number, but vectors must remain finite when they are rounded to 16 bits.
-    return flat[positions(flat)].float().nan_to_num().clamp(-1e4, 1e4).cpu().numpy()
+    return flat[positions(flat)].float().nan_to_num().clamp(-MAX_VALUE, MAX_VALUE).cpu().numpy()
+
+
+def projections(tensor: torch.Tensor) -> list[float]:
+    """The root mean square of a tensor's elements, and four random projections of about that size.
+
+    The elements fill the rows of a matrix X, and a projection is u X v for random vectors u and v. That takes one pass,
+    and few random numbers. Topologies store the results, so the vectors must never change.
+    """
+    flat = real(tensor.detach()).reshape(-1)
+    # NumPy keeps the numbers of this generator the same in all versions.
+    random = np.random.RandomState(0)
+    columns = torch.from_numpy(random.uniform(-1, 1, (min(len(flat), ROW_LENGTH), 4))).float().to(flat.device)
+    squares = 0.0
+    sums = np.zeros(4)
+    for piece in flat.split(PIECE_LENGTH):
+        values = piece.float()
+        if not (square := float(values @ values)) <= MAX_VALUE**2:
+            values = values.nan_to_num().clamp(-MAX_VALUE, MAX_VALUE)
+            square = float(values @ values)
+        if missing := -len(values) % len(columns):
+            values = torch.nn.functional.pad(values, (0, missing))
+        rows = (values.reshape(-1, len(columns)) @ columns).float().cpu().numpy()
+        squares += square
+        sums += (rows * random.uniform(-3, 3, rows.shape)).sum(0)
+    return (np.array([squares**0.5, *sums]) / len(flat) ** 0.5).tolist()
 
 
 def are_close(left: NDArray[Any], right: NDArray[Any]) -> bool:

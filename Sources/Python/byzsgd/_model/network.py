@@ -19,7 +19,7 @@ from .classes import Classified, ClassMetrics
 from .evaluation import Comparison, Evaluation, Piece, Predict
 from .examples import Examples
 from .exported import load_unsent
-from .frozen import samples
+from .frozen import projections, samples
 from .generators import seeded
 from .layout import OBSERVERS, Entry, Layout, plain
 from .loss_sample import LossSample
@@ -140,6 +140,10 @@ class Network:
             for tensors in (self.trained, {**self.statistics, **self.compared})
         )
         return trained, others
+
+    def frozen_projections(self) -> list[float]:
+        """The `projections` of all frozen tensors, in the order of their entries in `start`."""
+        return [number for name in self.layout.fingerprints for number in projections(self.layout.entries[name].tensor)]
 
     def load(self, vector: Vector) -> None:
         """Copies the parameters in `vector` into the module.

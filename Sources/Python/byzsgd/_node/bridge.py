@@ -23,6 +23,7 @@ from .._roles import FROZEN_PREFIX
 from .arrays import Vector
 from .channel import Channel
 from .initial import InitialModel
+from .inputs import Inputs
 from .messages import (
     Description,
     EvaluationRequest,
@@ -88,6 +89,8 @@ class Bridge:
         self._owes_answer = False
         # What `byzsgd.join` returned.
         self.joined: Any = None
+        # None unless the node wants to know which files the program reads.
+        self.inputs: Inputs | None = None
         # Makes the node's message of an exception.
         self.explain: Callable[[BaseException], str] = repr
         greeting = self.receive()
@@ -96,6 +99,7 @@ class Bridge:
                 f"this package has version {VERSION} of the protocol, and the node has version {greeting['version']}"
             )
         self.seed: int = greeting["seed"]
+        self.lists_inputs: bool = greeting.get("lists_inputs", False)
         # The path of the file with the frozen and local tensors.
         self.initial_model: str | None = greeting.get("initial_model")
         # Gets PyTorch when the program imports it, since `byzsgd.join` gets a model that the program has made.
@@ -117,7 +121,8 @@ class Bridge:
 
     def answer(self, answer: dict[str, Any]) -> None:
         self._owes_answer = False
-        self.node.send(answer)
+        inputs = self.inputs and self.inputs.take()
+        self.node.send({**answer, "inputs": inputs} if inputs else answer)
 
     def fail(self, error: BaseException, continues: bool = False) -> None:
         """Reports an error, after which the program must end unless it `continues` for other nodes."""
@@ -239,6 +244,7 @@ class Bridge:
             "tensors": [[name, list(shapes[name])] for name in description.parameters],
             "statistics": [[name, list(shapes[name])] for name in description.statistics],
             "frozen": [float(value) for array in frozen for value in np.ravel(array)],
+            "projections": description.frozen_projections,
             "loss": description.loss,
             "names": vars(description.names),
             "moves": description.has_own_optimizer,

@@ -16,14 +16,14 @@ import numpy as np
 from .._data.names import Names
 from .._data.shares import Worker
 from .arrays import Vector
+from .inputs import NodeWithData
 from .secret import site_secret
 
 if TYPE_CHECKING:
     from numpy.typing import ArrayLike
 
 
-@dataclass(frozen=True)
-class Server:
+class Server(NodeWithData):
     """Tells the function `test` of `byzsgd.train` where the server's test data are.
 
     Attributes:
@@ -31,8 +31,9 @@ class Server:
         path: The server's data directory.
     """
 
-    seed: int
-    path: str
+    def __init__(self, seed: int, path: str) -> None:
+        self.seed = seed
+        self._path = path
 
 
 @dataclass(frozen=True)
@@ -71,6 +72,7 @@ class Description:
     # False if the program certainly has no such data.
     may_test: bool = True
     may_validate: bool = True
+    frozen_projections: list[float] = field(default_factory=list)
 
 
 @dataclass(frozen=True)

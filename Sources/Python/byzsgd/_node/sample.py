@@ -97,6 +97,8 @@ class Sample:
             sample["overflows"] = min(overflows, self.examples)
         if (own := self.loss()) and self.explains_loss(measured["loss"]):
             sample["error"] = own[1]
+            if any((losses < 0).any() for losses, _ in self._losses):
+                sample["signed"] = True
         counts = self._by_class[: self._classes].tolist() if self._classes <= MAX_CLASSES else []
         recalls = {f"recall_of_class_{label}": right / total for label, (right, total, _) in enumerate(counts) if total}
         metrics = {**recalls, **measured["metrics"]}

@@ -88,7 +88,7 @@ def read_file(program: Program, path: str, seed: int) -> Any:
 def draw(program: Program, count: int, worker: Worker) -> Any:
     """Calls `data(worker)` with a worker whose share is the `count` public examples."""
     # A program may transform its examples by the worker's index, so all workers pass the same one.
-    public_worker = Worker(0, worker.count, worker.seed, worker.path, partition=(PUBLIC, count))
+    public_worker = Worker(0, worker.count, worker.seed, worker._path, partition=(PUBLIC, count))
     found = seeded(worker.seed, program.data, public_worker)
     if not public_worker.examples:
         raise ProgramError(

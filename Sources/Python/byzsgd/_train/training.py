@@ -99,6 +99,7 @@ class Training:
                 obeys_privacy=True,
                 may_test=self.program.test is not None,
                 may_validate=self.program.validate is not None,
+                frozen_projections=self.networks[""].frozen_projections(),
             ),
             handle_file=lambda request: handle_file(self.network_of("servers"), request),
             survey=self.survey,
@@ -234,7 +235,7 @@ class Training:
         is_limited = declared_examples(request.privacy) is not None
         if is_limited:
             # With another partition, a topology could choose examples by their class, or let one displace others.
-            worker = Worker(worker.index, worker.count, worker.seed, worker.path, partition=("own", 0))
+            worker = Worker(worker.index, worker.count, worker.seed, worker._path, partition=("own", 0))
         examples = self.examples_of(worker, "data", is_private=True)
         request.worker.examples = worker.examples
         if is_limited and worker.examples and worker.count > 1 and request.worker.partition != worker.partition:
@@ -249,7 +250,7 @@ class Training:
 
     def public_examples(self, request: GradientRequest, own: Examples) -> Examples | None:
         """The examples that `training.public_examples` adds to a worker's own; None without that field."""
-        source = request.public_path or request.worker.path
+        source = request.public_path or request.worker._path
         if ("public", source) not in self.examples:
             self.examples["public", source] = load_public(self.program, request, self.bridge.names, own)
         return self.examples["public", source]
@@ -341,7 +342,7 @@ class Training:
 
     def examples_of(self, node: Worker | Server, function: str, is_private: bool = False) -> Any:
         """The examples that one of the program's functions returns for a node. Only `validate` may return None."""
-        key = function, node.index if isinstance(node, Worker) else node.path
+        key = function, node.index if isinstance(node, Worker) else node._path
         if key not in self.examples:
             self.examples[key] = self.load(node, function, self.bridge.names, is_private)
         return self.examples[key]
@@ -349,7 +350,7 @@ class Training:
     def load(self, node: Worker | Server, function: str, names: Names | None, is_private: bool) -> Any:
         origin = f"{function}(worker) for worker-{node.index}" if isinstance(node, Worker) else f"{function}(server)"
         found = in_turn(
-            f"{function} {node.path}", lambda: seeded(self.bridge.seed, getattr(self.program, function), node)
+            f"{function} {node._path}", lambda: seeded(self.bridge.seed, getattr(self.program, function), node)
         )
         if found is None and function == "validate":
             return None
