@@ -69,6 +69,10 @@ def fit(run: JoinedRun, model: keras.Model, x: Any, y: Any = None, **options: An
     training.loader.batches = x
     training.loader.ends_with_pass = False
     others = list(options.pop("callbacks", None) or [])
+    if any(getattr(each, "restore_best_weights", False) for each in others):
+        training.reject_own_model("restore_best_weights")
+    if getattr(model.optimizer, "use_ema", False):
+        training.reject_own_model("use_ema")
     # The other callbacks reset their state when the training begins, so this one restores it after them.
     callbacks = [*others, _Joining(training, options.get("initial_epoch", 0), others)]
     # Its own generator, since a DataLoader draws a seed for each pass.

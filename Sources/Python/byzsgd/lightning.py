@@ -17,7 +17,7 @@ class JoinCallback(Joining, lightning.pytorch.Callback):
 
     Servers run the program only until the model is set up, and evaluate models with `trainer.validate`: what this logs
     as `val_loss` and `val_acc` are the loss and the accuracy. The run decides `max_steps`, and its steps are divided
-    into `max_epochs` epochs. After `trainer.fit()`, the model is the common one, unless a callback replaces it.
+    into `max_epochs` epochs. After `trainer.fit()`, the model is the global one.
 
     Args:
         **options: Arguments of `byzsgd.join`, such as `local` and `trained_later`. Several calls of `fit` need

@@ -25,7 +25,7 @@ class JoinCallback(transformers.TrainerCallback):
 
     Servers run the program only until this object is made, and evaluate models with `trainer.evaluate`. The run decides
     `max_steps`, and its steps are divided into `num_train_epochs` epochs. After `trainer.train()`, the model is the
-    common one, or with `load_best_model_at_end` the best one. Each worker has its own `output_dir`, such as
+    global one, so `load_best_model_at_end` is refused. Each worker has its own `output_dir`, such as
     `results-worker-3`.
 
     Args:
@@ -100,6 +100,8 @@ class JoinCallback(transformers.TrainerCallback):
         """Continues where a restarted worker was."""
         if not self._fit:
             return
+        if args.load_best_model_at_end:
+            self._fit.reject_own_model("load_best_model_at_end")
         if state.global_step:
             self._fit.loop.warn_of_own_resuming()
         state.num_train_epochs = self._fit.epochs
@@ -140,7 +142,7 @@ class JoinCallback(transformers.TrainerCallback):
         control.should_training_stop |= self.run.ended or state.global_step >= state.max_steps
 
     def on_train_end(self, args: TrainingArguments, *_: Any, **__: Any) -> None:
-        """Ends the loop. The model stays as the trainer has left it."""
+        """Ends the loop, with the global model."""
         if self._fit:
             self._fit.end()
             self._fit = None

@@ -28,12 +28,12 @@ SCRIPTS = {
     "plain.py --precision 64 --normalize": 120,
     "plain.py --phases 2 --schedule epoch": 120,
     "adversarial.py": 120,
-    "with_trainer.py --keep best --accumulate 2 --examples 300": 60,
+    "with_trainer.py --accumulate 2 --examples 300": 60,
     "with_trainer.py": 120,
     "with_trainer.py --precision bf16 --normalize": 120,
     "with_trainer.py --length steps": 90,
     "with_trainer.py --length phases": 120,
-    "with_lightning.py --schedule batch --keep average --accumulate 2 --examples 300": 60,
+    "with_lightning.py --schedule batch --accumulate 2 --examples 300": 60,
     "with_lightning.py --package pytorch_lightning --normalize": 120,
     "with_lightning.py --precision bf16-mixed --schedule plateau": 120,
     "with_lightning.py --precision bf16-true": 120,
@@ -127,10 +127,9 @@ def check(tmp_path, command, steps, starter=(), fields=""):
             last = json.loads((directory / "run/nodes/worker-0/validation.jsonl").read_text().splitlines()[-1])
             assert last["evaluated"] == steps // LOCAL_STEPS
             assert sum(last["sample"]["classes"]) == last["sample"]["examples"]
-        if "--keep" not in command:
-            # Servers evaluate as the script does.
-            loss = float(re.search(r"completed: .*loss ([0-9.e-]+)", output)[1])
-            assert loss == pytest.approx(alone["loss"], abs=max(tolerance, 1e-3))
+        # Servers evaluate as the script does.
+        loss = float(re.search(r"completed: .*loss ([0-9.e-]+)", output)[1])
+        assert loss == pytest.approx(alone["loss"], abs=max(tolerance, 1e-3))
 
     directory = prepared(tmp_path / "resume", model, steps)
     batch = random.randint(1, steps)
@@ -146,6 +145,20 @@ def check(tmp_path, command, steps, starter=(), fields=""):
 @pytest.mark.parametrize("command", SCRIPTS if os.environ.get("ALL_SCRIPTS") else sorted(ALWAYS))
 def test_a_script(tmp_path, command):
     check(tmp_path, command, SCRIPTS[command])
+
+
+OWN_MODELS = [
+    ("with_keras.py", "best", "restore_best_weights"),
+    ("with_trainer.py", "best", "load_best_model_at_end"),
+    ("with_lightning.py", "average", "WeightAveraging"),
+]
+
+
+@pytest.mark.parametrize("script, keep, option", OWN_MODELS if os.environ.get("ALL_SCRIPTS") else OWN_MODELS[:1])
+def test_a_site_may_not_end_with_its_own_model(tmp_path, script, keep, option):
+    directory = prepared(tmp_path / "site", f"model: {{python: {DIRECTORY / script}}}", steps=12)
+    with pytest.raises(AssertionError, match=f"{option}, each site would end"):
+        execute(directory, *BYZSGD, "simulate", "run.yaml", "--code", DIRECTORY / script, "--", "--keep", keep)
 
 
 def test_a_script_under_torchrun(tmp_path):

@@ -225,11 +225,11 @@ class TestSteps:
         with Node(program) as node:
             node.ask(task="add", parameters=0, state=str(tmp_path), step=2, path=str(tmp_path / "added"))
         assert (tmp_path / "added").read_bytes().endswith(np.float32(2).tobytes())
-        for state, bias in (str(tmp_path), 2), (None, 0):
-            with Node(program) as node:
-                node.ask(task="save", parameters=0, state=state, step=2, path="directory")
-                assert said(node, "directory") == [(bias,)]
-                assert ("bias are saved untrained" in node.printed()) == (state is None)
+        with Node(program) as node:
+            node.ask(task="save", parameters=0, state=str(tmp_path), step=2, path="directory")
+            assert said(node, "directory") == [(2,)]
+        with Node(program) as node, pytest.raises(Failed, match="bias untrained: add --local"):
+            node.ask(task="save", parameters=0, path="directory")
 
     def test_servers_evaluate_and_never_train(self):
         with Node(script()) as node:

@@ -27,6 +27,7 @@ class Alignment:
         run: The names of the run; None to accept those of the data.
         is_private: Whether the examples are protected. Then only `declared` counts.
         is_for_training: Other data may have names that the run lacks, since the training data may have none.
+        is_tried: Whether the site tries private data alone, so that an error reaches no peer.
 
     Attributes:
         found: The names that the data have.
@@ -35,9 +36,16 @@ class Alignment:
     """
 
     def __init__(
-        self, origin: str, declared: Names, run: Names | None, is_private: bool = False, is_for_training: bool = True
+        self,
+        origin: str,
+        declared: Names,
+        run: Names | None,
+        is_private: bool = False,
+        is_for_training: bool = True,
+        is_tried: bool = False,
     ) -> None:
         self.is_private = is_private
+        self._is_strict = is_tried or not is_private
         self.found = Names()
         self.excluded: set[int] = set()
         self.absent_columns: list[str] = []
@@ -98,7 +106,7 @@ class Alignment:
 
     def _number(self, name: Any) -> int | None:
         number = self._numbers.get(name) if isinstance(name, str) else None
-        if number is None and not self.is_private:
+        if number is None and self._is_strict:
             raise ProgramError(
                 f"{self._origin} has the class '{name}', but those of the run are {some(list(self._numbers))}: correct "
                 "the data, or pass the list of all sites' classes as classes= to byzsgd.train"
@@ -114,7 +122,7 @@ class Alignment:
         if not self._numbers or not any(isinstance(target, str) for target in targets):
             return targets
         gaps = [row for row, name in enumerate(targets) if not isinstance(name, str)]
-        if gaps and not self.is_private:
+        if gaps and self._is_strict:
             raise ProgramError(
                 f"{self._origin} has no text as the class of its example {gaps[0] + 1}, counted from 1: "
                 "fill in or remove such examples"
@@ -140,7 +148,7 @@ class Alignment:
         if own == common:
             return table
         positions = {name: position for position, name in enumerate(own)}
-        if not self.is_private and (sorted(own) != sorted(common) or len(positions) < len(own)):
+        if self._is_strict and (sorted(own) != sorted(common) or len(positions) < len(own)):
             raise ProgramError(
                 f"{self._origin} has other columns than the run: {difference(own, common)}. Give all sites the same "
                 "ones: rename a column that is spelled differently. Only if pandas.get_dummies has found other "

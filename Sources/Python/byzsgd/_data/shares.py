@@ -47,6 +47,8 @@ class Worker(NodeWithData):
         self.shares: set[int] = set()
         # False once a script has begun its epochs, each of which may have other data.
         self.remembers_shares = True
+        # Whether `share` refuses to guess that rows are independent. A run that has begun keeps its random shares.
+        self.needs_contiguous = True
 
     def share(
         self, data: Any, labels: ArrayLike | None = None, *, contiguous: bool | None = None, among: int | None = None
@@ -100,7 +102,8 @@ class Worker(NodeWithData):
         if labels is None and isinstance(parts, tuple):
             labels = parts[-1]
         count = len(data) if parts is None else rows(parts)
-        if contiguous is None and labels is None and count and self.partition[0] != "own" and may_be_sequence(data):
+        is_undeclared = contiguous is None and labels is None and self.needs_contiguous
+        if is_undeclared and count and self.partition[0] != "own" and may_be_sequence(data):
             raise ProgramError(
                 "worker.share got rows without targets, which a random share would tear apart if they form a sequence: "
                 "pass contiguous=True for a text or a time series, and contiguous=False for independent examples"

@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
+from .._errors import ProgramError
 from .loader import Loader
 from .loop import Loop
 
@@ -76,6 +77,14 @@ class Fit:
         self.loader.ends_with_pass = True
         self.epoch: int | None = None
 
+    def reject_own_model(self, option: str) -> None:
+        """Refuses an option that replaces the final model. A run that has begun with it ends with the global one."""
+        if self.loop.begins_run:
+            raise ProgramError(
+                f"with {option}, each site would end with a model of its own in place of the global one: leave it out. "
+                "byzsgd export --best gives the run's best model"
+            )
+
     def begin(self, parts: Iterable[Any], watchers: list[Any]) -> None:
         """Begins the first epoch, or after a restart the one that was interrupted.
 
@@ -90,9 +99,10 @@ class Fit:
             self.epoch = next(self._indices, None)
 
     def end(self) -> None:
-        """Ends the loop, perhaps early."""
+        """Ends the loop, perhaps early, and gives the module the global model, whatever a callback has loaded."""
         self.next_epoch()
         self._indices.close()
+        self.loop.complete_phase()
 
 
 @contextlib.contextmanager

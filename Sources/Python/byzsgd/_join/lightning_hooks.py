@@ -15,8 +15,10 @@ from .._errors import ProgramError
 from .adapters import Fit, StepCount, replaced
 from .joined_run import JoinedRun
 
+# These end the training with the site's own average of the weights.
+AVERAGING = {"StochasticWeightAveraging", "WeightAveraging"}
 # The callbacks that a measurement does without: these would replace the global model, stop, or write files.
-NOT_WHILE_MEASURING = {"Checkpoint", "EarlyStopping", "ProgressBar", "StochasticWeightAveraging", "WeightAveraging"}
+NOT_WHILE_MEASURING = {"Checkpoint", "EarlyStopping", "ProgressBar", *AVERAGING}
 
 
 class Joining:
@@ -91,6 +93,8 @@ class Joining:
         """Continues where a restarted worker was."""
         if not self._fit:
             return
+        for name in AVERAGING & {kind.__name__ for each in trainer.callbacks for kind in type(each).__mro__}:
+            self._fit.reject_own_model(f"the callback {name}")
         if trainer.ckpt_path:
             self._fit.loop.warn_of_own_resuming()
         for saver in trainer.checkpoint_callbacks:
@@ -144,7 +148,7 @@ class Joining:
             trainer.fit_loop.max_batches, trainer.val_check_batch = self._lengths
 
     def on_fit_end(self, trainer: Any, pl_module: Any) -> None:
-        """Ends the loop. The model stays as the trainer has left it."""
+        """Ends the loop, with the global model."""
         if self._fit:
             self._fit.end()
         self._fit = None

@@ -53,6 +53,7 @@ class Loop:
         steps_alone: How many steps the script takes without a run, if its framework says so; otherwise None.
         unread_stream: What identifies the last stream that was made in an epoch, and not read to its end.
         stays_at_site: Whether the site trains alone for comparison.
+        begins_run: As in the node's first request.
         labels: For `run.adjust`.
     """
 
@@ -72,6 +73,7 @@ class Loop:
         self.steps_alone: int | None = None
         self.unread_stream: object = None
         self.stays_at_site = first.stays_at_site
+        self.begins_run = first.begins_run
         self.labels = LabelExchange()
         # The same number as it follows from the length of the first loader.
         self._steps_by_loader: int | None = None
@@ -101,6 +103,8 @@ class Loop:
         optimizers = [part for part in parts if isinstance(part, torch.optim.Optimizer)]
         tensors = [tensor for each in optimizers for group in each.param_groups for tensor in group["params"]]
         check_trained(self.runtime.network.module, [tensor for tensor in tensors if tensor.requires_grad])
+        if self.runtime.buffers:
+            self.runtime.buffers.begin_training()
         self.runtime.keep(parts, self.machine.schedule_start)
         if self.runtime.progress is None:
             self.machine.reject_saved_state()
@@ -280,7 +284,7 @@ class Loop:
     def _send_change(self) -> None:
         pending = self._pending
         self.runtime.write_change(pending.request)
-        self.runtime.network.check(pending.request)
+        self.runtime.check(pending.request)
         self.labels.check_use()
         single_steps = None if self.machine.has_loader else self.machine.clock.epochs
         alone = self.steps_alone or self._steps_by_loader or single_steps

@@ -253,10 +253,7 @@ class LoopMachine:
         return [Warn(warning), *self._enter_body(self.epoch)]
 
     def complete_phase(self) -> list[Action]:
-        """A loop over `run.epochs` has come to its end, and leaves the module with the last global model.
-
-        Framework adapters do not call this, since a trainer may end with its best model.
-        """
+        """A loop over `run.epochs` has come to its end, and leaves the module with the last global model."""
         if self.stage is Stage.LEFT or self._has_change_aside:
             return []
         # The next loop may complete the run's current step.

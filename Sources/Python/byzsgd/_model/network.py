@@ -296,10 +296,14 @@ class Network:
             if not evaluation.rows:
                 raise ProgramError(f"{examples.origin}: all {len(examples)} examples were skipped")
             found = evaluation.result(lambda: self.overlap(examples, batches))
-        if examples.skipped:
+        if skipped := sum(map(len, batches)) - evaluation.rows:
+            if "accuracy" in found:
+                found["accuracy"] *= evaluation.rows / (evaluation.rows + skipped)
+            if sample:
+                sample.skipped = skipped
             warn(
-                f"{examples.origin}: {len(examples.skipped)} of {len(examples)} examples cannot be used, so the "
-                "metrics leave them out: repair or remove them"
+                f"{examples.origin}: {skipped} of {len(examples)} examples cannot be used, so the accuracy counts them "
+                "as wrong, and other metrics leave them out: repair or remove them"
             )
         if not math.isfinite(found["loss"]):
             log(f"the loss on the test set is {found['loss']}: the parameters or the targets may be too large")

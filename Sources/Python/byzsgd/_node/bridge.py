@@ -280,4 +280,6 @@ class Bridge:
         values["is_final"] = message["task"] == "finish"
         # A topology cannot decide this: its author could remove the site's secret.
         values["reproducible"] = message.get("reproducible") or os.environ.get("BYZSGD_REPRODUCIBLE") == "1"
-        return GradientRequest(**fields_of(GradientRequest, values))
+        request = GradientRequest(**fields_of(GradientRequest, values))
+        request.worker.needs_contiguous = request.begins_run
+        return request

@@ -143,6 +143,13 @@ class GradientRequest:
     saves_state: bool = False
     # Whether another rank of the worker writes the result and the state.
     follows: bool = False
+    # Whether this is a trial before a stopped run continues.
+    precedes_resumption: bool = False
+
+    @property
+    def begins_run(self) -> bool:
+        """Whether this is the first step of a new run, or a trial of it. Some checks spare a run that has begun."""
+        return self.step == 0 and not (self.stays_at_site or self.measures_length or self.precedes_resumption)
 
     @property
     def position(self) -> int:

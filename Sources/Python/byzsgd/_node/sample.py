@@ -25,10 +25,12 @@ class Sample:
 
     Attributes:
         examples: The number of rows, which the caller counts.
+        skipped: The number of further rows, which could not be used.
     """
 
     def __init__(self) -> None:
         self.examples = 0
+        self.skipped = 0
         self._right = 0
         self._counted = 0
         self._classes = 0
@@ -93,6 +95,8 @@ class Sample:
         if not self.examples:
             return measured
         sample: dict[str, Any] = {"examples": self.examples}
+        if self.skipped:
+            sample["skipped"] = self.skipped
         if overflows := sum(int((~np.isfinite(losses)).sum()) for losses, _ in self._losses):
             sample["overflows"] = min(overflows, self.examples)
         if (own := self.loss()) and self.explains_loss(measured["loss"]):

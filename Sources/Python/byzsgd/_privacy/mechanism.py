@@ -20,7 +20,7 @@ import torch
 from numpy.typing import NDArray
 
 from .._errors import ProgramError, some, warn
-from .._model.examples import Examples, Rows
+from .._model.examples import Examples, Rows, nonfinite_rows
 from .._model.generators import preserved
 from .._model.network import Network
 from .._model.poison import with_backdoor
@@ -31,7 +31,7 @@ from .isolation import ModuleState
 from .message import ShieldedModel
 from .plan import NoisePlan
 from .resuming import open_account
-from .site import has_terminal, warn_site
+from .site import has_terminal, is_try, warn_site
 
 # The elements of all gradients that are computed at once. On a CPU, larger chunks would not be reused.
 ELEMENTS = {"cpu": 6 << 20, "other": 1 << 28}
@@ -41,6 +41,8 @@ BLOCK = 1024
 MARGIN = 1e-4
 # A site is warned if most examples of so many gradients in a row have counted as 0.
 FAILURE_WINDOW = 10
+# A site that tries its data alone computes at most this number of chunks in search of an unusable example.
+MAX_SCREENED_CHUNKS = 256
 
 
 def uniform(count: int) -> NDArray[np.float64]:
@@ -118,6 +120,23 @@ class ClippedSum:
         chunks = (rows[start : start + self.size] for start in range(0, len(rows), self.size))
         return sums, sum(self._add(chunk, sums, state) for chunk in chunks)
 
+    def reject_unusable(self) -> None:
+        """Raises an error that names an example which would count as 0. Never call it where a peer could notice."""
+        examples = self.examples
+        suspects = nonfinite_rows(examples.data, len(examples)) if examples.is_whole else {}
+        rows = np.array([*suspects, *np.random.default_rng().permutation(len(examples))])
+        for start in range(0, len(rows), self.size)[:MAX_SCREENED_CHUNKS]:
+            chunk = rows[start : start + self.size]
+            for row in chunk if self.of(chunk)[1] < len(chunk) else ():
+                # This raises the error for an undeclared class.
+                examples.at([row], replaces=False)
+                if not self.of(np.array([row]))[1]:
+                    raise ProgramError(
+                        f"{examples.origin}: example {row}, counted from 0, would count as 0 in a private run. It "
+                        "cannot be read, has a missing value or a target without an output, or the model fails on it: "
+                        "repair or remove it"
+                    )
+
     def _add(self, rows: NDArray[Any], sums: list[torch.Tensor], state: ModuleState) -> int:
         try:
             found, count = self._gradients(rows, state)
@@ -189,6 +208,9 @@ class Mechanism:
             # The summary has the warning, but only at the end of the slow run.
             warn(message, prints=not has_terminal(request))
             warn_site(request, message)
+        if is_try(request):
+            with preserved():
+                self._clipped_sum(request.poison).reject_unusable()
         self.plan.warn_if_too_noisy(request.worker.index, sum(tensor.numel() for tensor in network.trained.values()))
 
     def _note_on_data(self) -> str:

@@ -17,8 +17,9 @@ TERMINAL_VARIABLE = "BYZSGD_TERMINAL"
 
 
 def is_try(request: GradientRequest) -> bool:
-    """Whether `byzsgd try` runs the program. No peer sees what happens then."""
-    return "session" in request.privacy and os.environ.get(TERMINAL_VARIABLE) == "try"
+    """Whether `byzsgd try` or the trial of `byzsgd accept` runs the program. No peer sees what happens then."""
+    is_alone = "session" in request.privacy or request.privacy["is_trial"]
+    return is_alone and os.environ.get(TERMINAL_VARIABLE) == "try"
 
 
 def has_terminal(request: GradientRequest) -> bool:

@@ -23,6 +23,7 @@ from .._model.generators import seeded
 from .._model.loss_sample import LossSample
 from .._model.network import Network, has_finite_loss
 from .._model.poison import attacked_class
+from .._model.site_buffers import SiteBuffers
 from .._node.bridge import Bridge
 from .._node.messages import Description, EvaluationRequest, GradientAnswer, GradientRequest, Server, SurveyRequest
 from .._node.metrics import mean_loss, measurement
@@ -172,7 +173,7 @@ class Training:
         # A program that does not validate gets no final request.
         if request.position + request.full_local_steps == request.steps:
             runtime.save_final(request.step + 1)
-        runtime.network.check(request)
+        runtime.check(request)
         if mechanism:
             return mechanism.answer(runtime.resets)
         return GradientAnswer(
@@ -230,18 +231,24 @@ class Training:
         # Opacus takes long to import.
         from .._privacy.mechanism import Mechanism
         from .._privacy.plan import declared_examples
+        from .._privacy.site import is_try
 
         worker = request.worker
         is_limited = declared_examples(request.privacy) is not None
         if is_limited:
             # With another partition, a topology could choose examples by their class, or let one displace others.
             worker = Worker(worker.index, worker.count, worker.seed, worker._path, partition=("own", 0))
-        examples = self.examples_of(worker, "data", is_private=True)
+        examples = self.examples_of(worker, "data", is_private=True, is_tried=is_try(request))
         request.worker.examples = worker.examples
         if is_limited and worker.examples and worker.count > 1 and request.worker.partition != worker.partition:
             warn("this site has a limit, so no topology chooses its examples: worker.share returns all of them")
         network = self.network_of(request.worker.index)
         use_threads(request.threads)
+        if request.begins_run and not request.draw:
+            # Private training changes no buffer.
+            buffers = SiteBuffers(network, request.parameters)
+            buffers.begin_training()
+            buffers.check()
         # At a model of their choice, servers could ask about the examples by whether the checks fail.
         self.bridge.initial.write(request.result.flat)
         network.load(request.result)
@@ -340,21 +347,27 @@ class Training:
                 "unlike real sites: make the layers inside of that function"
             )
 
-    def examples_of(self, node: Worker | Server, function: str, is_private: bool = False) -> Any:
+    def examples_of(
+        self, node: Worker | Server, function: str, is_private: bool = False, is_tried: bool = False
+    ) -> Any:
         """The examples that one of the program's functions returns for a node. Only `validate` may return None."""
         key = function, node.index if isinstance(node, Worker) else node._path
         if key not in self.examples:
-            self.examples[key] = self.load(node, function, self.bridge.names, is_private)
+            self.examples[key] = self.load(node, function, self.bridge.names, is_private, is_tried)
         return self.examples[key]
 
-    def load(self, node: Worker | Server, function: str, names: Names | None, is_private: bool) -> Any:
+    def load(
+        self, node: Worker | Server, function: str, names: Names | None, is_private: bool, is_tried: bool = False
+    ) -> Any:
         origin = f"{function}(worker) for worker-{node.index}" if isinstance(node, Worker) else f"{function}(server)"
         found = in_turn(
             f"{function} {node._path}", lambda: seeded(self.bridge.seed, getattr(self.program, function), node)
         )
         if found is None and function == "validate":
             return None
-        alignment = Alignment(origin, self.program.names, names, is_private, is_for_training=function == "data")
+        alignment = Alignment(
+            origin, self.program.names, names, is_private, is_for_training=function == "data", is_tried=is_tried
+        )
         try:
             return Examples(found, origin, self.program.collate, alignment)
         except NoExamples as error:

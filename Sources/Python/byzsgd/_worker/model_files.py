@@ -27,10 +27,10 @@ def handle_file(network: Network, request: FileRequest) -> None:
         if request.state:
             for name, tensor in saved_local(network, request).items():
                 network.local[name].data = tensor.to(network.local[name])
-        elif network.local:
-            warn(
-                f"the local tensors {some(list(network.local))} are saved untrained, as this site starts a run with "
-                "them: --local saves your worker's trained ones"
+        elif network.layout.chosen_local:
+            raise ProgramError(
+                f"the directory would have the local tensors {some(network.layout.chosen_local)} untrained: add "
+                "--local for your worker's trained ones, or export to a .safetensors file, which leaves them out"
             )
         network.module.save_pretrained(request.path)
     else:

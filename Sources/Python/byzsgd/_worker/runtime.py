@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import sys
 from collections.abc import Iterable
 from typing import Any
 
@@ -11,6 +12,7 @@ import torch
 from .._errors import ProgramError, warn
 from .._model.generators import Generators
 from .._model.network import Network
+from .._model.site_buffers import SiteBuffers
 from .._node.messages import GradientRequest
 from .parts import Part, StateFiles
 from .schedule import Schedule
@@ -25,6 +27,7 @@ class Runtime:
 
     Attributes:
         generators: The worker's random numbers.
+        buffers: Only until the end of a run's first step.
         schedules: The schedulers among the kept parts.
         progress: What the loop has passed to `save` before the restart; None if there is no state that fits.
         resets: How often this process has reset the optimizer.
@@ -50,10 +53,17 @@ class Runtime:
         self.is_rescheduled = False
         # The parts that have got their whole saved state, with that state.
         self._restored: list[tuple[Part, Any]] = []
+        is_watched = request.begins_run and not request.draw and not request.privacy
+        self.buffers = SiteBuffers(network, request.parameters) if is_watched else None
         if self._saved:
             self.restore_local()
             if self._saved.get("length") != self._length:
                 self.reschedule("the run has another length than before")
+        elif network.local and request.step and self._trains:
+            # The run may have gone back behind all saved states. A worker without any has joined late.
+            later, is_damaged = self._files.read(sys.maxsize, with_final=True)
+            if later or is_damaged:
+                self._load_local(later["local"] if later else {})
 
     def begin(self, request: GradientRequest) -> None:
         """Gives the module the request's model."""
@@ -61,6 +71,13 @@ class Runtime:
         self.network.load(request.parameters)
         if request.is_final:
             self.save_final(request.step)
+
+    def check(self, request: GradientRequest) -> None:
+        """Raises an error if the model has what a run cannot keep. Call it at the end of every request."""
+        if self.buffers:
+            self.buffers.check()
+            self.buffers = None
+        self.network.check(request)
 
     def save_final(self, step: int) -> None:
         """Saves the local tensors that belong to the final model, that of `step`, for `export` and `evaluate`."""
@@ -142,12 +159,19 @@ class Runtime:
 
     def restore_local(self) -> None:
         """Gives the local tensors their saved values."""
+        self._load_local(self._saved["local"])
+
+    def _load_local(self, values: dict[str, Any]) -> None:
         for name, tensor in self.network.local.items():
-            saved = self._saved["local"].get(name)
+            saved = values.get(name)
             if isinstance(saved, torch.Tensor) and saved.shape == tensor.shape:
                 tensor.detach().copy_(saved)
-            else:
-                warn(f"the saved state lacks the local tensor {name} or has another shape, so it starts anew")
+            elif tensor.requires_grad or name in self.network.layout.chosen_local:
+                raise ProgramError(
+                    f"the saved state is damaged, or has no local tensor {name} of this shape, so its training would "
+                    f"be lost: restore the program or {self._files.directory}. To train the local layers anew, delete "
+                    "the files state-*, recent-* and final-* there"
+                )
 
     def end_restart(self, restores_again: bool) -> None:
         """Frees the saved state. With `restores_again`, it first undoes what the program has done to the parts."""

@@ -16,7 +16,7 @@ def evaluate():
     return model.evaluate(*VALID.tensors, batch_size=400, verbose=0, return_dict=True)
 
 
-arguments = options()
+arguments = options(keep=["last", "best"])
 keras.utils.set_random_seed(0)
 layers = [keras.layers.Dense(32, use_bias=False), keras.layers.BatchNormalization(), keras.layers.ReLU()]
 model = keras.Sequential([keras.Input([8]), *layers, keras.layers.Dense(4)])
@@ -27,6 +27,8 @@ callbacks = [
     keras.callbacks.LearningRateScheduler(lambda epoch: 0.01 * 0.7**epoch),
     keras.callbacks.LambdaCallback(on_train_batch_begin=lambda batch, logs: count_batch()),
 ]
+if arguments.keep == "best":
+    callbacks.append(keras.callbacks.EarlyStopping("loss", restore_best_weights=True))
 # Keras draws seeds for iterators that it never uses, so shuffling and dropout would differ in a run.
 loader = DataLoader(examples(arguments.examples, 0), BATCH)
 byzsgd.keras.fit(run, model, loader, epochs=EPOCHS, callbacks=callbacks, verbose=0)

@@ -34,8 +34,7 @@ for epochs in [2, EPOCHS - 2] if arguments.length == "phases" else [EPOCHS]:
         per_device_train_batch_size=BATCH,
         per_device_eval_batch_size=400,
         gradient_accumulation_steps=arguments.accumulate,
-        # With this rate, the model overfits.
-        learning_rate=0.1 if keeps_best else 0.01,
+        learning_rate=0.01,
         warmup_steps=5,
         bf16=arguments.precision == "bf16",
         eval_strategy="epoch" if keeps_best else "no",
