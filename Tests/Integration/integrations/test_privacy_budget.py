@@ -9,13 +9,15 @@ import numpy as np
 import opacus
 import pytest
 import torch
-from test_privacy import PROGRAM, Failed, charged, classifier, private_node, site  # noqa: F401 (`site` is a fixture)
+from test_privacy import PROGRAM, Failed, charged, classifier, private_node, request, site  # noqa: F401 (`site` is a fixture)
 from torch import nn
 from torch.nn import functional
 
 import byzsgd
+from byzsgd._data.columns import named
+from byzsgd._errors import BudgetError
 from byzsgd._privacy import mechanism, per_example
-from byzsgd._privacy.ledger import Ledger
+from byzsgd._privacy.ledger import Account, Ledger
 
 SLOW = "one at a time"
 
@@ -177,6 +179,78 @@ def test_a_single_event_decides_only_in_try(tmp_path, monkeypatch):
     monkeypatch.setenv("BYZSGD_TERMINAL", "try")
     with pytest.raises(Failed, match="on the others"):
         begin()
+
+
+def table_with(columns=("age", "pressure", "pulse", "weight"), last_class="c", last_value=1):
+    inputs = np.ones((64, len(columns)), np.float32)
+    inputs[-1, 0] = last_value
+    data = named(inputs, columns, ()), np.array([*"abc" * 21, last_class])
+    return classifier(data=data, columns=["age", "pressure", "pulse", "weight"], classes=list("abc"))
+
+
+@pytest.mark.parametrize(
+    "defect, problem",
+    [
+        ({"columns": ["age", "pulse", "weight"]}, "lacks 'pressure'"),
+        ({"last_class": "d"}, "has the class 'd'"),
+        ({"last_value": np.nan}, "example 63, counted from 0"),
+    ],
+)
+def test_defective_data_are_refused_only_where_no_peer_sees_it(tmp_path, monkeypatch, defect, problem):
+    def begin(is_trial):
+        with private_node(table_with(**defect), tmp_path) as node:
+            node.gradient_facts["privacy"]["is_trial"] = is_trial
+            node.gradient(node.start())
+
+    # A launcher on another host sees the result of this trial.
+    begin(is_trial=True)
+    monkeypatch.setenv("BYZSGD_TERMINAL", "try")
+    begin(is_trial=False)
+    with pytest.raises(Failed, match=problem):
+        begin(is_trial=True)
+
+
+def spend(directory, run, worker=0, steps=range(10), neighbours=(), is_simulated=False, **settings):
+    """Pays for these steps of a run from the default ledger."""
+    privacy = {**request(directory / "default", reserve=0.2, **settings), "neighbours": neighbours}
+    state = "" if is_simulated else f"{run}/{worker}"
+    account = Account(privacy, f"{run}-{worker}", f"worker-{worker}", 0.1, steps.stop, steps.start, state)
+    assert all(account.pay(step) for step in steps)
+
+
+@pytest.mark.parametrize("first", [{"epsilon": 1}, {"noise": 2}])
+@pytest.mark.parametrize("second", [{"epsilon": 1}, {"epsilon": 8}, {"epsilon": 1, "worker": 3}])
+def test_the_first_epsilon_limits_the_default_ledger(tmp_path, first, second):
+    spend(tmp_path, "first", **first)
+    with pytest.raises(BudgetError, match="of the first run"):
+        spend(tmp_path, "second", **second)
+    (tmp_path / "default/unlimited").touch()
+    spend(tmp_path, "second", **second)
+
+
+def test_simulations_and_other_workers_of_the_host_leave_the_default_limit_alone(tmp_path):
+    spend(tmp_path, "before", is_simulated=True, epsilon=0.5)
+    spend(tmp_path, "first", worker=0, neighbours=["worker-1"])
+    spend(tmp_path, "first", worker=1, neighbours=["worker-0"])
+    spend(tmp_path, "after", is_simulated=True)
+
+
+def test_only_a_stated_epsilon_raises_the_default_limit(tmp_path):
+    spend(tmp_path / "a", "first", epsilon=1)
+    spend(tmp_path / "a", "first", steps=range(10, 20), epsilon=3)
+    spend(tmp_path / "b", "first", noise=2)
+    with pytest.raises(BudgetError, match="set a limit"):
+        spend(tmp_path / "b", "first", steps=range(10, 20), noise=2)
+
+
+def test_runs_in_a_ledger_of_version_1_continue_and_new_ones_are_limited(tmp_path):
+    (tmp_path / "default").mkdir()
+    terms = {"purpose": "test, worker-0", "rate": 0.1, "noise": 2, "planned": 10, "gradients": 5}
+    lines = [json.dumps({"account": f"{run}-0", "directory": run, **terms}) + "\n" for run in ("first", "second")]
+    (tmp_path / "default/charges.jsonl").write_text("".join(lines))
+    spend(tmp_path, "second", steps=range(5, 10), noise=2)
+    with pytest.raises(BudgetError, match="of the first run"):
+        spend(tmp_path, "third", noise=2)
 
 
 def test_only_the_site_learns_that_most_examples_fail(tmp_path):

@@ -8,6 +8,9 @@ two can be written.
 Later runs may depend on the results of earlier ones. So the limit is enforced by a Rényi filter at one order (Feldman
 and Zrnic, "Individual Privacy Accounting via a Rényi Filter", NeurIPS 2021). That order must not depend on
 any result: it is the one that admits the most gradients like those of the first charge.
+
+The default ledger is the only one that a site has not made itself. Until the site sets its limit, or `--limit none`
+leaves the file `unlimited` there, launched runs may together spend the epsilon of the first one.
 """
 
 from __future__ import annotations
@@ -34,6 +37,8 @@ if TYPE_CHECKING:
 CHARGES_PER_RUN = 100
 # In the ledger's statement, if it has no limit.
 DEFAULT_DELTA = 1e-5
+# Of a `Charge`.
+VERSION = 2
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,6 +68,9 @@ class Charge:
         has_mostly_failed: Whether most examples have counted as 0 over many gradients.
         directory: The worker's state directory, by which it finds the account if it loses that; empty without one.
         is_partial: Whether the account was opened in the middle of its run.
+        version: That of the line's format. Version 1 lacks the next two fields.
+        epsilon: What the run may spend.
+        delta: The delta of that epsilon.
     """
 
     account: str
@@ -77,6 +85,9 @@ class Charge:
     has_mostly_failed: bool = False
     directory: str = ""
     is_partial: bool = False
+    version: int = 1
+    epsilon: float = 0
+    delta: float = DEFAULT_DELTA
 
     @property
     def cost(self) -> Cost:
@@ -103,6 +114,11 @@ class Ledger:
         self._total = accounting.NOTHING
         self._offset = 0
         self._lines = 0
+
+    @property
+    def is_limited_by_first_run(self) -> bool:
+        """Whether the site has not chosen a limit, nor that there is none. Call it after `locked`."""
+        return self.name == "default" and not self.limit and not os.path.exists(f"{self.directory}/unlimited")
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[BinaryIO]:
@@ -227,6 +243,8 @@ class Ledger:
         limit = (
             f"the limit is {self.limit.epsilon:g}, for {self.limit.examples} examples"
             if self.limit
+            else "the limit is the epsilon of the first launched run"
+            if self.is_limited_by_first_run
             else "there is no limit"
         )
         lines = [f"{self.directory}: epsilon {self.spent():.3f} at delta {delta:g} is spent by private runs; {limit}"]
@@ -283,6 +301,7 @@ class Account:
         allowed = accounting.epsilon(gradients * accounting.gradient_cost(rate, self.noise), self.delta)
         # Sums round otherwise than products.
         self._limit = settings.get("epsilon", allowed) * (1 + 1e-9)
+        self._neighbours = privacy.get("neighbours", [])
         self._paid = 0
         # These three go into the next charge.
         self.unusable = 0
@@ -295,6 +314,17 @@ class Account:
             self.total = self.ledger.spent(self.delta)
             last = self.ledger.accounts.get(key)
             is_continued = last and (last.rate, last.noise, last.planned) == (rate, self.noise, planned)
+            if (
+                directory
+                and last
+                and last.epsilon
+                and "epsilon" not in settings
+                and self.ledger.is_limited_by_first_run
+            ):
+                # More steps with the same noise are no choice of a higher epsilon.
+                self._limit = last.epsilon
+            if not (is_continued and last and last.version < VERSION):
+                self._terms = dataclasses.replace(self._terms, version=VERSION, epsilon=self._limit, delta=self.delta)
             remaining = max(1, planned - position)
             others = self.ledger.outstanding(key)
             if not is_continued and (problem := self._excess(remaining, *others)):
@@ -318,9 +348,36 @@ class Account:
         if not accounting.epsilon(cost, self.delta) <= self._limit:
             return (
                 f"the run's epsilon of {self._limit:.3g}, with repeated and earlier steps; to spend more, resume the "
-                "run with a higher training.privacy.epsilon"
+                "run with a higher training.privacy.epsilon, or if it states its noise, set a limit with byzsgd ledger"
             )
+        # A simulation sends nothing. A run that has begun with version 1 has not had this limit, and may end.
+        if charge.directory and charge.version == VERSION and ledger.is_limited_by_first_run:
+            return self._excess_over_first_run(charge, others)
         return None
+
+    def _excess_over_first_run(self, charge: Charge, outstanding: tuple[Charge, ...]) -> str | None:
+        """As `_excess`. The host's other workers have their own data, so their accounts do not count."""
+
+        def counts(each: Charge) -> bool:
+            return bool(each.directory) and each.purpose.rpartition(", ")[2] not in self._neighbours
+
+        accounts = list(filter(counts, self.ledger.accounts.values()))
+        planned = [*filter(counts, outstanding), charge]
+        if all(each.account == charge.account for each in accounts + planned):
+            return None
+        costs = [self.ledger.costs[each.account] for each in accounts] + [each.cost for each in planned]
+        first = (accounts + planned)[0]
+        first = charge if first.account == charge.account else first
+        limit = first.epsilon or accounting.epsilon(costs[0], first.delta)
+        budget = accounting.budget(limit, first.delta)
+        order = (budget / first.cost).argmax()
+        if sum(cost[order] for cost in costs) <= budget[order]:
+            return None
+        return (
+            f"the epsilon {limit:.3g} of the first run in the ledger default, which is the limit of all its runs until "
+            "you set one: byzsgd ledger default --limit EPSILON --examples COUNT. Give other data a ledger of their "
+            "own, and public data one with --limit none"
+        )
 
     def pay(self, position: int) -> bool:
         """Pays for the gradient with this number in the run, from 0.
