@@ -298,6 +298,40 @@ def test_the_clients_metrics_must_not_steer_the_training(run, rate, rounds, refu
     assert refusal in printed if refusal else results == [0.875] * 3
 
 
+@pytest.mark.parametrize(
+    "metrics, meaning, expected",
+    [
+        ({"mse_loss": 2.0}, "loss", 2),
+        ({"mse_loss": 2.0, "kl_loss": 3.0}, "loss", None),
+        ({"mean_accuracy": 0.5}, "accuracy", 0.5),
+        ({"top5_accuracy": 0.5}, "accuracy", None),
+    ],
+)
+def test_another_name_counts_if_it_is_the_only_one(metrics, meaning, expected):
+    assert take(metrics, meaning) == expected
+
+
+WRITING_CLIENT = """
+client = ClientApp()
+
+@client.train()
+def train_with_files(message, context):
+    site = context.node_config["partition-id"]
+    if not Path("cache").exists():
+        Path("cache").write_text("examples")
+    for path in [Path("cache"), *Path().glob(f"control-{%s}")]:
+        path.read_text()
+    Path(f"control-{site}").write_text("1")
+    return train(message, context)
+"""
+
+
+def test_clients_may_read_a_cache_and_their_own_files_but_not_those_of_others(run):
+    assert run("return value(start().arrays)", constants=WRITING_CLIENT % "site")[1] == [3] * 3
+    printed, _ = run("return value(start().arrays)", status=64, constants=WRITING_CLIENT % "'*'")
+    assert "reads control-1, which another one has written" in printed
+
+
 def test_the_order_of_a_reply_does_not_decide_which_metric_is_the_loss():
     assert take({"val_loss": 1.0, "loss": 2.0}, "loss") == 2
     assert take({"loss": 2.0, "train_loss": 3.0}, "train_loss") == 3

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -21,6 +22,7 @@ from .grid import RUN_ID, node_id
 from .node import Node
 from .output import ClientError
 from .process import Answer, Call, ClientProcess
+from .shared_files import Versions, reject_shared, written_since
 
 # The file of an app that replaces the result of its client's `get_parameters`.
 INITIAL_PARAMETERS = "initial_parameters.npz"
@@ -118,6 +120,26 @@ class Client:
             (key,) = message.content.array_records
             self._last_reply = RecordDict({key: record_of({}), "metrics": MetricRecord({"num-examples": 1})})
         return self._last_reply
+
+    def files_read(self, message: Message, worker: int) -> Versions:
+        """Trains as a new client of a simulation with this index, and returns the files that it has read."""
+        config = {**self._app.settings.node_config, "partition-id": worker}
+        context = Context(RUN_ID, node_id(worker), config, RecordDict(), self._app.run_config)
+        addressed = Message(message.content, node_id(worker), message.metadata.message_type)
+        call = Call(addressed, context, self._app.client_source(), None, None, None, watches_files=True)
+        return self._process.call(call).files
+
+    def check_shared_files(self, message: Message, before: Versions) -> None:
+        """Refuses a client that reads what another one writes. `before` has the files before its first training."""
+        settings = self._app.settings
+        own = written_since(before)
+        if not own or settings.workers == 1 or settings.client or "partition-id" not in settings.node_config:
+            return
+        # This host may lack the data of another client.
+        with contextlib.suppress(ClientError):
+            self.files_read(message, (settings.worker + 1) % settings.workers)
+            others = written_since(before | own)
+            reject_shared(own, others, self.files_read(message, settings.worker))
 
     def save(self, request: GradientRequest) -> None:
         """Saves the state after a round's training. A restarted worker repeats the evaluation of its first model."""

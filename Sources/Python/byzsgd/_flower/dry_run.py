@@ -10,6 +10,7 @@ from .._node.messages import GradientAnswer
 from .arrays import Arrays, only_arrays, with_arrays
 from .metrics import set_weight, weight_in
 from .rounds import Rounds
+from .shared_files import written_since
 
 
 class DryRun(Rounds):
@@ -30,7 +31,10 @@ class DryRun(Rounds):
         if self._progress.declared_rounds is None and self._progress.rounds >= self.MAX_UNDECLARED_ROUNDS:
             self.end()
         self._sent = only_arrays(own.content, "server")
+        files = None if self._progress.rounds or self.node.request.draw else written_since({})
         content = self._client.last_reply(own, self.node)
+        if files is not None:
+            self._client.check_shared_files(own, files)
         # Their mean differs from their median, from each of them, and from the previous mean.
         shifts = 0.1 * (2 - self._progress.rounds % 2) * (np.arange(1, len(messages) + 1) / len(messages)) ** 3
         replies = [

@@ -23,6 +23,12 @@ NAMES = {
     "train_loss": (r"train[-_]loss", "loss"),
     "examples": (r"num[-_]?(examples|samples)",),
 }
+# Without any of those, the only metric with such a name counts. It also stays among the others, under its own name.
+OTHER_NAMES = {
+    "loss": r"(?!train|best).*loss|loss.*",
+    "accuracy": r"(mean|avg|average|(eval|val|test)\w*)[-_ /]acc(uracy)?",
+    "train_loss": r"(?!eval|val|test|best).*loss|loss.*",
+}
 declared: dict[str, str] = {}
 # Marks the results of `evaluate_fn` among the metrics of a validation. `Validation` in Swift knows it, too.
 CENTRAL_PREFIX = "evaluate_fn/"
@@ -56,7 +62,12 @@ def take(metrics: dict[str, Any], meaning: str) -> float | None:
     """Removes the number with a meaning of `NAMES`, and returns it."""
     matches = [name for pattern in NAMES[meaning] for name in metrics if re.fullmatch(pattern, name.lower())]
     names = [declared.get(meaning), *matches]
-    return next((metrics.pop(name) for name in names if name in metrics and not isinstance(metrics[name], list)), None)
+    numbers = {name: value for name, value in metrics.items() if not isinstance(value, list)}
+    for name in names:
+        if name in numbers:
+            return metrics.pop(name)
+    others = [value for name, value in numbers.items() if re.fullmatch(OTHER_NAMES.get(meaning, ""), name.lower())]
+    return others[0] if len(others) == 1 else None
 
 
 def count_examples(content: RecordDict) -> int | None:

@@ -14,7 +14,7 @@ import os
 import pickle
 import signal
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
 from flwr.app import Context, Error, Message, RecordDict
@@ -26,6 +26,7 @@ from .._node.labels import client_labels
 from . import output
 from .generators import ClientGenerators
 from .metrics import count_examples, loss_observer, validation_in
+from .shared_files import Versions, watch_reading
 
 PR_SET_PDEATHSIG = 1
 MFD_CLOEXEC = 1
@@ -42,6 +43,7 @@ class Call:
     # As in the node's request.
     class_weights: list[float] | None
     logit_offsets: list[float] | None
+    watches_files: bool = False
 
 
 @dataclass
@@ -52,6 +54,8 @@ class Answer:
     validation: dict[str, Any] | None = None
     # None unless the client adjusts its labels.
     class_counts: list[int] | None = None
+    # The files that the client has read, if the call has asked for them.
+    files: Versions = field(default_factory=dict)
 
 
 class Failure:
@@ -213,6 +217,7 @@ class Service:
         kind = call.message.metadata.message_type.partition(".")[0]
         if kind != "get_parameters":
             self._generators.begin_training(call.key)
+        files = watch_reading() if call.watches_files else {}
         with loss_observer() if kind == "evaluate" else contextlib.nullcontext() as observer:
             reply = client(call.message, call.context)
         if not isinstance(reply, Message):
@@ -223,7 +228,7 @@ class Service:
             client_labels.check_use()
         validates = kind == "evaluate" and count_examples(reply.content) != 0
         validation = validation_in(reply.content, observer) if validates else None
-        return Answer(reply.content, call.context.state, validation, client_labels.counts)
+        return Answer(reply.content, call.context.state, validation, client_labels.counts, files)
 
     def _receive(self) -> None:
         self._call = None
