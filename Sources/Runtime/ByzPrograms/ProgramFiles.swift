@@ -17,6 +17,11 @@ package struct ProgramFiles {
     package let contents: Data
     package let isExecutable: Bool
 
+    /// Whether it is sent without being named.
+    var isCode: Bool {
+      name.fileExtension == "py" || ["pyproject.toml", "requirements.txt", "README.md", "LICENSE"].contains(name)
+    }
+
     var mayBeData: Bool {
       !["py", "toml", "md"].contains(name.fileExtension) && !["LICENSE", "requirements.txt"].contains(name)
     }
@@ -113,8 +118,9 @@ package struct ProgramFiles {
     try checkForSecrets(in: topology)
   }
 
+  /// - Parameter shared: the contents of the files that the receivers have already, by name.
   /// - Throws: if a file may be one that the user did not mean to send.
-  package func checkForSecrets(in topology: Topology) throws(Failure) {
+  package func checkForSecrets(in topology: Topology, shared: [String: ArraySlice<UInt8>] = [:]) throws(Failure) {
     if let hidden = files.first(where: { "/\($0.name)".contains("/.") }) {
       throw refusal(of: hidden.name, "it is hidden, and may hold secrets; move it out of this directory, or rename it")
     }
@@ -125,6 +131,18 @@ package struct ProgramFiles {
         of: other.name,
         "it lies in the data directory, so it may be private. Move your data to a directory apart from the program, "
           + "and name that in data.path")
+    }
+    let examples = topology.model.code?.directory == directory ? topology.training.publicExamples?.path : nil
+    let named = ((topology.launch.files ?? []) + [examples].compactMap(\.self)).map { absolutePath($0, in: "/") }
+    let unnamed = files.filter { file in
+      !file.isCode && !named.contains { "/\(file.name)".isWithin($0) }
+        && shared[file.name]?.elementsEqual(file.contents) != true
+    }
+    guard unnamed.isEmpty else {
+      throw Failure(
+        description: "\(directory.sanitized) has files that are not code, and would be sent with the program: "
+          + "\(shortList(unnamed.map(\.name.sanitized))). Move them out of this directory. If none is private, name "
+          + "them or their subdirectory in the topology: launch: {files: \([unnamed[0].name].yamlList.sanitized)}")
     }
   }
 

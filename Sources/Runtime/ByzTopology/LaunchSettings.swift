@@ -2,12 +2,15 @@ import ByzModels
 import ByzSchema
 import ByzText
 
-/// What `launch` takes along to other hosts: the section `launch` of a topology.
+/// What `launch`, `manifests` and `propose` take along to other hosts: the section `launch` of a topology.
 package struct LaunchSettings: Hashable, Codable, Sendable {
   /// The path of Python by host, or for all hosts under the key `*`.
   package var python: [String: String] = [:]
   /// The names of environment variables. Their values are those of the launcher, and never in a topology.
   package var environment: [String] = []
+  /// What may be sent besides code: paths in a program's directory. Nil for none, so that the settings of an earlier
+  /// launch keep their hash.
+  package var files: [String]?
   package var maxMegabytes = 100
 
   package init() {}
@@ -49,6 +52,15 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
           return name.wholeMatch(of: #/[A-Za-z_][A-Za-z0-9_]*/#) != nil
             ? name : item.fail("must be the name of a variable without a value, not '\(name.shown())'")
         }
+      }),
+    FieldDeclaration(
+      "files",
+      "The files and directories besides code that partners, hosts and pods may get with a program, by their paths in "
+        + "its directory.",
+      schema: .items(.anyText), yaml: { $0.files?.yamlList },
+      read: { field, settings in
+        let paths = (field.items() ?? []).compactMap { $0.required("a path in the program's directory").text() }
+        settings.files = paths.isEmpty ? nil : paths
       }),
     .integer(
       "max_megabytes", \.maxMegabytes, in: 1...10_000,

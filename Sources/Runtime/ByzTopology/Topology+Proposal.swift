@@ -19,6 +19,7 @@ extension Topology {
       $0.schedule = Schedule()
       $0.launch.python = [:]
       $0.launch.environment = []
+      $0.launch.files = nil
     }
   }
 

@@ -219,7 +219,7 @@ extension Proposal {
       throw Failure(description: "\(path): the program and the Python rule must be in the same directory")
     }
     for program in programs {
-      try program.checkForSecrets(in: topology)
+      try program.checkForSecrets(in: topology, shared: previous?.program ?? [:])
       for file in program.files {
         guard file.name.utf8.allSatisfy({ 32...126 ~= $0 }) else {
           throw Failure(description: "\(program.directory)/\(file.name): its name is not ASCII; rename it")

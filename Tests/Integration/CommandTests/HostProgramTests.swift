@@ -55,7 +55,7 @@ import Testing
   private func launch(_ options: String...) throws -> Program.Result {
     let fields = [
       "model={python: program/main.py}", "faults={}", "launch.environment=[GOAL_SCALE]",
-      "data={path: data}",
+      "data={path: data}", "launch.files=[words.txt, table.csv]",
       "training={steps: 40, learning_rate: 0.5, momentum: {at: none}}", "quorum.linger_ms=60000",
     ]
     return try Running(
@@ -128,6 +128,7 @@ import Testing
     try Data(count: 1_500_000).write(to: URL(filePath: "\(directory.path)/program/table.csv"))
     for (field, message) in [
       ("launch.max_megabytes=1", "exceed launch.max_megabytes"),
+      ("launch.files=[words.txt]", "would be sent with the program: table.csv"),
       ("launch.environment=[NOT_SET_HERE]", "NOT_SET_HERE is not set here"),
       ("launch.environment=[BYZSGD_REPRODUCIBLE]", "each host has its own BYZSGD_REPRODUCIBLE"),
       ("launch.environment=[A=b]", "without a value"), ("launch.python=/bin/sh", "must be the path of Python"),

@@ -119,6 +119,7 @@ import Testing
     "security": "protects the links of real nodes",
     "launch.python": "is for other hosts",
     "launch.environment": "is for other hosts",
+    "launch.files": "is for other hosts",
     "launch.max_megabytes": "is for other hosts",
     "servers.nodes": "says where real nodes run",
     "workers.nodes": "says where real nodes run",

@@ -98,10 +98,13 @@ import Testing
     #expect(result.status == 64 && result.output.isEmpty && result.errors.contains(message), "\(result.errors)")
   }
 
-  @Test(arguments: [(".env", 1, "it is hidden"), ("table.csv", 200_000, "put large modules into the image")])
+  @Test(arguments: [
+    (".env", 1, "it is hidden"), ("table.csv", 200_000, "put large modules into the image"),
+    ("patients.csv", 1, "would be sent with the program: patients.csv"),
+  ])
   func filesThatCannotGoAlongAreRefused(name: String, bytes: Int, message: String) throws {
     try directory.write(String(repeating: "0", count: bytes), to: "code/\(name)")
-    let result = try manifests(["--data", "/d"])
+    let result = try manifests(["--data", "/d", "--set", "launch.files=[table.csv]"])
     #expect(result.status == 64)
     #expect(result.errors.contains(message), "\(result.errors)")
   }

@@ -313,6 +313,7 @@ def test_a_topology_cannot_open_other_files(loose, field, problem):
 
 def test_a_sample_of_the_proposer_does_not_replace_the_sites_data(loose, site):
     loose.write("program/patients.csv", "sample")
+    loose.edit("data: {path: data}", "data: {path: data}\nlaunch: {files: [patients.csv]}")
     assert "have patients.csv: rename or remove one of the two" in site.trial(status=1)
     assert "there is no directory" in loose("evaluate model.safetensors topology.yaml --data mistyped", 64)
 

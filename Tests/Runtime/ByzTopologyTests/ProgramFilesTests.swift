@@ -86,7 +86,23 @@ import Testing
     try root.write("", to: "code/pyproject.toml")
     let program = try read(model)
     #expect(refusal { try program.checkSending(in: topology([model])) }.contains("words.txt: it lies in the data"))
-    try program.checkSending(in: topology([model, "data.path=data"]))
+    try program.checkSending(in: topology([model, "data.path=data", "launch.files=[text]"]))
+  }
+
+  @Test(arguments: [
+    ("launch.files=[]", false), ("launch.files=[text/word]", false), ("launch.files=[./text/words.txt]", true),
+    ("launch.files=[text]", true), ("training.public_examples=text/words.txt", true),
+  ])
+  func otherFilesThanCodeAreSentOnlyIfNamed(field: String, isSent: Bool) throws {
+    let problem = refusal { try read().checkSending(in: topology(["data.path=data", field])) }
+    #expect(problem.contains(isSent ? "accepted" : "launch: {files: ["), "\(problem)")
+  }
+
+  @Test(arguments: [("", true), ("other", false)])
+  func aFileThatPartnersHaveNeedsNoName(shared: String, isSent: Bool) throws {
+    let earlier = ["text/words.txt": ArraySlice(shared.utf8)]
+    let problem = refusal { try read().checkForSecrets(in: topology(["data.path=data"]), shared: earlier) }
+    #expect((problem == "accepted") == isSent)
   }
 
   @Test func checkListsTheLinesOfASingleFileThatAreNotASCII() throws {

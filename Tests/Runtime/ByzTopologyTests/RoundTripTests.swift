@@ -19,7 +19,7 @@ import Testing
 
   @Test(arguments: [
     "{python: ~/a b/python3.11}", "{python: {ada@alpha: python3, 192.0.2.1: /bin/python}, max_megabytes: 3}",
-    "{environment: [A, b_1]}",
+    "{environment: [A, b_1]}", "{files: [a b.txt, tables]}",
   ]) func theSectionLaunchIsKeptAndNotInTheDigest(section: String) throws {
     let plain = try Examples.read(Examples.listed)
     let topology = try Examples.read(Examples.listed, set: ["launch=\(section)"])

@@ -11,7 +11,7 @@ import Foundation
 
 extension RunLaunch {
   func runOverSSH() throws -> Int32 {
-    let topology = try prepareTopology().topology
+    var topology = try prepareTopology().topology
     topology.model.release()
     let remoteHosts = try checkingUsage(of: topologyPath, topology.hosts)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(topologyPath): \(problem)") }
@@ -24,6 +24,9 @@ extension RunLaunch {
     }
     if options.hosts.keys == nil && topology.security == .curve { try checkDefaultKeys(of: topology) }
     let keys = try options.hosts.readKeys(of: topology, at: topologyPath)
+    try checkAuthor(of: topology)
+    // The user has launched that run with the program's whole directory, in which no file needed naming.
+    if previous?.directory.isOfEarlierRelease == true { topology.launch.files = topology.launch.files ?? ["."] }
     let upload = try makeUpload(of: topology, over: .ssh)
     if options.hosts.dryRun {
       let directory = RunDirectory.shown(options.hosts.keyDirectory(for: topologyPath).path)
@@ -51,14 +54,17 @@ extension RunLaunch {
         + "keys that it leads to, pass their directory with --keys")
   }
 
+  /// - Throws: if a run directory would decide what the hosts get.
+  func checkAuthor(of topology: Topology) throws {
+    guard isTopologyOfRun, let record = previous?.record else { return }
+    try require(
+      RemoteShellSettings.permits(topology, of: record),
+      "\(RunDirectory.shown(topologyPath)) decides what the hosts get, and you have not launched the run here with "
+        + "its hosts, keys, data directories and section launch; read it, and pass your own topology with --topology")
+  }
+
   func makeUpload(of topology: Topology, over shell: RemoteShell.Kind) throws -> Upload {
-    if isTopologyOfRun, let record = previous?.record {
-      try require(
-        RemoteShellSettings.permits(topology, of: record),
-        "\(RunDirectory.shown(topologyPath)) decides what the hosts get, and you have not launched the run here with "
-          + "its hosts, keys, data directories and section launch; read it, and pass your own topology with --topology")
-    }
-    return try checkingUsage(of: topologyPath) {
+    try checkingUsage(of: topologyPath) {
       try Upload(of: topology, at: topologyPath, over: shell, policy: policy)
     }
   }

@@ -31,6 +31,7 @@ extension RunLaunch {
         port + topology.quorums.servers.count <= 65_536, "--port \(port): the last server would need a port above 65535"
       )
       let placed = topology.placing(on: Array(allocation.hosts.prefix(wanted)), keys: keys, firstPort: port)
+      try checkAuthor(of: placed)
       guard let tried = try tryHosts(placed.hosts(), over: .slurm, placed, makeUpload(of: placed, over: .slurm))
       else { return ExitStatus.interrupted }
       attempt += 1

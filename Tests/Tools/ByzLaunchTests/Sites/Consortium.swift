@@ -57,7 +57,9 @@ struct Consortium {
   {
     try root.write("", to: "proposer/\(id)/model.py")
     for (name, contents) in files { try root.write(contents, to: "proposer/\(id)/\(name)") }
-    let program = ["model={python: \(id)/model.py, tensors: {w: [2], b: [1]}}", "data={path: data}"]
+    let program = [
+      "model={python: \(id)/model.py, tensors: {w: [2], b: [1]}}", "data={path: data}", "launch.files=[.]",
+    ]
     return try propose(id, setting: program + assignments)
   }
 
