@@ -11,9 +11,6 @@ package struct KeyDirectory: Sendable {
   /// The file for the secret key of the node `name`.
   package func file(of name: String) -> String { "\(path)/\(name).secret" }
 
-  /// The directory in which the node `name` records, for each run, up to which step it has signed vectors.
-  package func signingRecords(of name: String) -> String { "\(path)/\(name).signed" }
-
   /// Whether the file for the secret key of the node `name` exists, even if invalid.
   package func holdsSecretKey(of name: String) -> Bool {
     var status = stat()
@@ -22,16 +19,18 @@ package struct KeyDirectory: Sendable {
 
   private static let maxFileBytes = 4096
 
-  /// The second line in the file of a site's key. It stays with the key if that is copied to a service or a cluster.
+  /// A line in the file of a site's key. It stays with the key if that is copied to a service or a cluster.
   private static let siteMark = "only for the terms in terms.txt"
+  /// A line in the file of a key whose signing records exist. Without them, they are lost.
+  private static let recordsMark = "only with its signing records"
 
   /// Whether the secret key of the node `name` may only be used for terms that its site has accepted.
-  package func isMarkedForSite(_ name: String) -> Bool { (try? lines(of: name))?.last == Self.siteMark }
+  package func isMarkedForSite(_ name: String) -> Bool { (try? lines(of: name))?.contains(Self.siteMark) == true }
 
   package func markForSite(_ name: String) throws(KeyFailure) {
     if isMarkedForSite(name) { return }
     let file = file(of: name)
-    let text = "\(try secretKey(of: name).text)\n\(Self.siteMark)\n"
+    let text = try (lines(of: name) + [Self.siteMark]).map { "\($0)\n" }.joined()
     let new = "\(file).new"
     unlink(new)
     try write(text, toNewFile: new)
@@ -43,8 +42,7 @@ package struct KeyDirectory: Sendable {
   /// - Throws: `KeyFailure` if there is no valid key, or other users can read it.
   package func secretKey(of name: String) throws(KeyFailure) -> SecretKey {
     let path = file(of: name)
-    var lines = try lines(of: name)
-    if lines.last == Self.siteMark { lines.removeLast() }
+    let lines = try lines(of: name).filter { ![Self.siteMark, Self.recordsMark].contains($0) }
     guard lines.count == 1, let key = SecretKey(lines[0]) else {
       throw KeyFailure(
         description: "\(path) contains no secret key: expected one line that begins with \(SecretKey.prefix)")
@@ -75,7 +73,7 @@ package struct KeyDirectory: Sendable {
     return text.wordsByLine.filter { !$0.isEmpty }.map { $0.joined(separator: " ") }
   }
 
-  /// Creates a secret key for the node `name`, and the directory if necessary.
+  /// Creates a secret key for the node `name`, its signing records, and the directory if necessary.
   ///
   /// - Throws: `KeyFailure` if the file exists, which is never overwritten, or cannot be written.
   package func makeSecretKey(of name: String) throws(KeyFailure) -> SecretKey {
@@ -92,7 +90,8 @@ package struct KeyDirectory: Sendable {
       throw KeyFailure(
         description: "\(file) exists and is not overwritten: move it away to make a new key for \(name)")
     }
-    try write("\(key.text)\n", toNewFile: file)
+    try makeSigningRecords(of: name)
+    try write("\(key.text)\n\(Self.recordsMark)\n", toNewFile: file)
   }
 
   private func write(_ contents: String, toNewFile file: String) throws(KeyFailure) {
@@ -103,6 +102,48 @@ package struct KeyDirectory: Sendable {
 
   private func failure(making path: String, _ error: any Error = Errno.last) -> KeyFailure {
     KeyFailure(description: "cannot create \(path): \(error)")
+  }
+}
+
+// MARK: - Signing records
+
+/// The directory of a node's signing records is made with its key, and lists the runs in which the key was used. So a
+/// node can tell a lost record from a new run: it is new only if the list exists, and lacks the run.
+extension KeyDirectory {
+  private static let runsHeading = "byzsgd runs 1\n"
+
+  /// The directory in which the node `name` records, for each run, up to which step it has signed vectors.
+  package func signingRecords(of name: String) -> String { "\(path)/\(name).signed" }
+
+  private func runsFile(of name: String) -> String { "\(signingRecords(of: name))/runs" }
+
+  /// False for the key of an earlier release, until `markRecords` has changed it.
+  package func hasMarkOfRecords(_ name: String) -> Bool { (try? lines(of: name))?.contains(Self.recordsMark) == true }
+
+  /// Notes in the key's file that its signing records exist. A read-only key stays as it is.
+  package func markRecords(of name: String) {
+    try? OwnedDescriptor(file(of: name), .writeOnly, options: .append).write(contentsOf: "\n\(Self.recordsMark)\n".utf8)
+  }
+
+  /// Makes an empty list of runs, unless there is a list.
+  package func makeSigningRecords(of name: String) throws(KeyFailure) {
+    let directory = signingRecords(of: name)
+    guard mkdir(directory, 0o700) == 0 || Errno.last == .fileExists else { throw failure(making: directory) }
+    if access(runsFile(of: name), F_OK) != 0 { try write(Self.runsHeading, toNewFile: runsFile(of: name)) }
+  }
+
+  /// Whether the key of the node `name` was certainly not used in the run with this digest.
+  package func isNew(_ name: String, in run: String) -> Bool {
+    guard let data = try? readNamedFile(runsFile(of: name), atMost: 1 << 26) else { return false }
+    let text = String(decoding: data, as: UTF8.self)
+    return text.hasPrefix(Self.runsHeading) && !text.contains(run)
+  }
+
+  /// Ends `isNew`. The list is on the disk when this returns.
+  package func noteUse(of name: String, in run: String) throws {
+    let file = try OwnedDescriptor.appending(to: runsFile(of: name))
+    try file.write(contentsOf: "\(run)\n".utf8)
+    try Errno.check(fsync(file.rawValue))
   }
 }
 

@@ -109,6 +109,7 @@ extension RestartRecord {
       incarnation: incarnation, persistedStatements: statements + directory.finalSignatures(of: node, in: topology),
       proofs: proofs)
     let terms = directory.terms(of: node, in: topology)
+    signing.mayHaveLostRecords = isReplacement
     signing.exportedHash = { topology.exportedHash(of: $0).bound(to: terms) }
     return signing
   }

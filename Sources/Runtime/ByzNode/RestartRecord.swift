@@ -6,7 +6,8 @@ import Foundation
 /// may have signed vectors, so that it never signs two for one step. There is one file for each run. It is beside the
 /// secret key if vectors are signed, and else in the node's directory.
 ///
-/// - Line 1: the node's incarnation, 256 random bits. They stay the same when the node is restarted.
+/// - Line 1: the node's incarnation, 256 random bits. They stay the same when the node is restarted. The line begins
+///   with `recreated` in place of `beginning` if the file may replace a lost one.
 /// - Line 2: the generation that the node has entered, and that for which it is ready.
 /// - Line 3: a generation and a step. The node has signed nothing from this position on. Without the line it has signed
 ///   nothing.
@@ -31,6 +32,8 @@ package final class RestartRecord {
   package let incarnation: Statement.Hash
   /// What the node's previous process has promised; nil if it had none, or its record is damaged.
   package let previous: CrossGenerationState.Durable?
+  /// Whether the node may have had another record of this run, which was lost or damaged.
+  package let isReplacement: Bool
   private var writtenDepartures: [NodeID: Int] = [:]
 
   /// Opens the record of a run, or creates it.
@@ -38,11 +41,12 @@ package final class RestartRecord {
   /// - Parameters:
   ///   - directory: the directory of the node's records; created if missing.
   ///   - run: the digest of the run's topology, in hexadecimal digits.
+  ///   - mayBeLost: whether a missing record may be a lost one. Otherwise the node is new in this run.
   ///   - locks: whether to lock the record for this process. The node's directory has a lock of its own.
   ///   - uptime: the host's boot ID.
   /// - Throws: if it cannot be written, or another process has locked it.
   package init(
-    in directory: String, run: String, locks: Bool = true,
+    in directory: String, run: String, mayBeLost: Bool = false, locks: Bool = true,
     uptime: String? = try? String(contentsOfFile: "/proc/sys/kernel/random/boot_id", encoding: .utf8)
   ) throws {
     path = "\(directory)/\(run)"
@@ -64,7 +68,8 @@ package final class RestartRecord {
     guard descriptor >= 0 else { throw Self.failure(at: path) }
     let lines = Self.lines(of: descriptor)
     let isDamaged = !lines[2].isEmpty && Self.pair(in: lines[2], of: Self.reserving) == nil
-    if !isDamaged, let words = Self.numbers(in: lines[0], of: Self.opening, count: 4),
+    let opening = lines[0].hasPrefix(Self.reopening) ? Self.reopening : Self.opening
+    if !isDamaged, let words = Self.numbers(in: lines[0], of: opening, count: 4),
       let (entered, ready) = Self.pair(in: lines[1], of: Self.promising)
     {
       incarnation = Statement.Hash(SIMD4(words[0], words[1], words[2], words[3]))
@@ -73,16 +78,18 @@ package final class RestartRecord {
       state.departures = Self.departures(at: path + Self.departuresSuffix)
       writtenDepartures = state.departures
       previous = state
+      isReplacement = opening == Self.reopening
     } else {
       var generator = SystemRandomNumberGenerator()
       let words = (0..<4).map { _ in generator.next() as UInt64 }
       incarnation = Statement.Hash(SIMD4(words[0], words[1], words[2], words[3]))
       previous = nil
+      isReplacement = mayBeLost || lseek(descriptor, 0, SEEK_END) != 0
       unlink(path + Self.departuresSuffix)
       // The incarnation must be on the disk before the first message contains it, and never beside an old reservation.
       guard ftruncate(descriptor, 0) == 0, fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
-      try Self.write(
-        Self.line(words, of: Self.opening) + Self.line([0, 0, 0, 0], of: Self.promising), at: 0, to: descriptor, path)
+      let first = Self.line(words, of: isReplacement ? Self.reopening : Self.opening)
+      try Self.write(first + Self.line([0, 0, 0, 0], of: Self.promising), at: 0, to: descriptor, path)
       guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
     }
   }
@@ -178,6 +185,8 @@ package final class RestartRecord {
 /// Each line is a name and numbers of a fixed width, so that it can be overwritten in place.
 extension RestartRecord {
   private static let opening = "beginning"
+  /// It has the length of `opening`, so the other lines keep their offsets.
+  private static let reopening = "recreated"
   private static let promising = "generation"
   private static let reserving = "reserved"
   private static let completed = Array("completed\n".utf8)

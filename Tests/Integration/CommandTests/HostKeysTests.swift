@@ -37,7 +37,7 @@ import Testing
     #expect(result.status == 130)
     // No secret key is left on the hosts, in the run directory or in the output.
     let secrets = try Hosts.nodes.map {
-      try String(contentsOfFile: "\(hosts.directory.path)/keys/\($0).secret", encoding: .utf8).dropLast()
+      try String(contentsOfFile: "\(hosts.directory.path)/keys/\($0).secret", encoding: .utf8).prefix { $0 != "\n" }
     }
     try FileManager.default.removeItem(atPath: "\(hosts.directory.path)/keys")
     for path in try FileManager.default.subpathsOfDirectory(atPath: hosts.directory.path) {

@@ -101,7 +101,7 @@ import Testing
       let records = "\(files.path)/keys/\(node).signed"
       try #require(eventually(in: directory.path) { files.process(of: node) != nil })
       let names = try FileManager.default.contentsOfDirectory(atPath: records)
-      let name = try #require(names.first)
+      let name = try #require(names.first { $0 != "runs" })
       link("\(records)/\(name)", directory[node])
     }
     try #require(eventually(in: directory.path) { holders.allSatisfy(files.isPaused) })

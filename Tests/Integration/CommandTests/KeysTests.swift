@@ -40,7 +40,8 @@ import Testing
     let second = try Program.run("keys", "--node", "worker-3", "--keys", keys)
     #expect(second.status == 0 && second.output == first.output)
     #expect(second.errors == "\(keys)/worker-3.secret already exists; this is its public key\n")
-    #expect(try !first.errors.contains(String(contentsOfFile: "\(keys)/worker-3.secret", encoding: .utf8).dropLast()))
+    let secret = try String(contentsOfFile: "\(keys)/worker-3.secret", encoding: .utf8).prefix { $0 != "\n" }
+    #expect(!first.errors.contains(secret))
   }
 
   @Test func aWholeTopology() throws {

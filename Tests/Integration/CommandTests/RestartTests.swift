@@ -148,10 +148,13 @@ import Testing
     let second = try Program.run("node", "server-2", "\(files.path)/topology.yaml", "--run-directory", files.path)
     #expect(second.status == 75)
     #expect(second.errors.contains("is in use by process \(process). "), "\(second.errors)")
+    let elsewhere = [
+      "node", "server-2", "\(files.path)/topology.yaml", "--run-directory", files.path, "--signing-records", files.path,
+    ]
+    #expect(try Running(elsewhere).wait().errors.contains("server-2.signed are missing"))
     // With another signing record, the lock in the run directory remains.
-    let third = try Program.run(
-      "node", "server-2", "\(files.path)/topology.yaml", "--run-directory", files.path,
-      "--signing-records", files.path)
+    mkdir("\(files.path)/server-2.signed", 0o700)
+    let third = try Running(elsewhere).wait()
     #expect(third.status == 75)
     #expect(third.errors.contains("server-2 already runs in \(files.path) as process \(process): "), "\(third.errors)")
     run.process.interrupt()

@@ -35,6 +35,7 @@ import Testing
     let restarts =
       summary.servers.filter { $0.restarts == 1 }.map(\.id) + summary.workers.filter { $0.restarts == 1 }.map(\.id)
     #expect(restarts == ["server-1", "worker-2"])
+    #expect(restarts.filter { files.log(of: $0).contains("signing record is lost") } == ["worker-2"])
   }
 
   /// The partner's server keeps its signature back, and the site has only the files of its worker.

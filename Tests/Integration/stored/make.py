@@ -83,11 +83,14 @@ class Maker(User):
         """Lets the release write the files of all keys, and replaces their secrets."""
         for node in NODES:
             self.run(f"keys --node {node} --keys fresh")
-            content = (self.home / f"fresh/{node}.secret").read_bytes().rstrip()
+            content = (self.home / f"fresh/{node}.secret").read_bytes()
+            key, _, marks = content.partition(b"\n")
             (self.home / directory).mkdir(0o700, parents=True, exist_ok=True)
             file = self.home / directory / f"{node}.secret"
             file.touch(0o600)
-            file.write_bytes(content[:-40] + secret_of(node) + b"\n")
+            file.write_bytes(key[:-40] + secret_of(node) + b"\n" + marks)
+            if marks:
+                shutil.move(self.home / f"fresh/{node}.signed", self.home / directory)
         shutil.rmtree(self.home / "fresh")
 
     def record(self, run="run", is_certified=False):

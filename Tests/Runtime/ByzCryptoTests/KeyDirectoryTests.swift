@@ -51,6 +51,28 @@ import Testing
     #expect(try directory.secretKey(of: "worker-1").publicKey == made.publicKey)
   }
 
+  @Test func aKeyIsNewOnlyInRunsThatItsRecordsLack() throws {
+    _ = try directory.makeSecretKey(of: "server-0")
+    try directory.noteUse(of: "server-0", in: "ab12")
+    #expect(!directory.isNew("server-0", in: "ab12"))
+    #expect(directory.isNew("server-0", in: "cd34"))
+    truncate("\(directory.signingRecords(of: "server-0"))/runs", 0)
+    #expect(!directory.isNew("server-0", in: "cd34"))
+    try FileManager.default.removeItem(atPath: directory.signingRecords(of: "server-0"))
+    #expect(!directory.isNew("server-0", in: "cd34"))
+  }
+
+  @Test func theKeyOfAnEarlierReleaseGetsTheMarkOfItsRecords() throws {
+    let key = SecretKey()
+    chmod(try parent.write("\(key.text)\n", to: "keys/server-0.secret"), 0o600)
+    try directory.markForSite("server-0")
+    #expect(!directory.hasMarkOfRecords("server-0"))
+    directory.markRecords(of: "server-0")
+    #expect(directory.hasMarkOfRecords("server-0"))
+    #expect(directory.isMarkedForSite("server-0"))
+    #expect(try directory.secretKey(of: "server-0").publicKey == key.publicKey)
+  }
+
   @Test func badFiles() throws {
     let file = directory.file(of: "worker-0")
     #expect(

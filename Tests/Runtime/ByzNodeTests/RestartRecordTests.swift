@@ -77,6 +77,19 @@ import Testing
     #expect(try open("monday").reserved?.step == 21 && open("tuesday").reserved?.step == 22)
   }
 
+  @Test(arguments: [true, false]) func onlyTheFirstOpeningDecidesWhetherARecordWasLost(isLost: Bool) throws {
+    let first = try RestartRecord(in: directory, run: "ab12", mayBeLost: isLost)
+    let second = try RestartRecord(in: directory, run: "ab12", mayBeLost: !isLost)
+    #expect(first.isReplacement == isLost)
+    #expect(second.isReplacement == isLost)
+    #expect(second.incarnation == first.incarnation)
+  }
+
+  @Test func aDamagedRecordCountsAsLost() throws {
+    try temporary.write("damaged", to: "server-0.signed/ab12")
+    #expect(try RestartRecord(in: directory, run: "ab12").isReplacement)
+  }
+
   /// A host can stop during a write.
   @Test func incompleteLinesAreIgnored() throws {
     let record = try RestartRecord(in: directory, run: "ab12")

@@ -31,6 +31,8 @@ package struct Signing: Sendable {
   /// The target time between two `Action.persistSigningLimit` writes. The node adapts the number of reserved steps
   /// to it.
   package let reservationInterval: Duration
+  /// Whether the node may have had other records of this run, which are lost. It knows that without its peers.
+  package var mayHaveLostRecords = false
   /// The hash that the certificate of an exported model is about. A simulated run exports nothing.
   package var exportedHash: @Sendable (Vector) -> Statement.Hash = { $0.hash }
 

@@ -10,8 +10,9 @@
 ///    persisted.
 /// 2. **If n - f partners reply with this incarnation, the node is new,** and signs from step 0 on. If it had signed
 ///    before, n - f partners would have received an earlier incarnation first. Any two sets of n - f partners have f +
-///    1 in common, and one of these is honest and remembers. A partner that has lost its own records, and was taken for
-///    new, counts as Byzantine here.
+///    1 in common, and one of these is honest and remembers. A partner that may have lost its own records never
+///    replies like that, but says that it cannot know (`Signing.mayHaveLostRecords`). So no number of losses helps
+///    attackers here, or in rule 5.
 /// 3. **If a partner replies with an older statement, the node has lost its records.** The same is assumed if more than
 ///    f partners have lost their own records, and cannot know: then n - f replies are impossible.
 /// 4. **Then it signs nothing until n - f partners have sent it vectors of the same step s.** After that it signs from

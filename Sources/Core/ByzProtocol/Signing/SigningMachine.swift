@@ -12,8 +12,8 @@ package struct SigningMachine: Machine {
   private let servers: [NodeID]
   private var signingGuard: SigningGuard
   private var equivocationDetector: EquivocationDetector
-  /// The first known statement of each node of the other role. If there is one of this node itself, it has lost its
-  /// records before, and cannot know whether others are new.
+  /// The first known statement of each node of the other role. If there is one of this node itself, it may have lost
+  /// its records, and cannot know whether others are new.
   private var firstStatements: [NodeID: SignedStatement]
   /// The signatures of the servers' vectors that the machine keeps, needed to forward them.
   private var signatures: [NodeID: [Statement.Subject: SignedStatement]] = [:]
@@ -39,6 +39,7 @@ package struct SigningMachine: Machine {
     signingGuard = SigningGuard(of: machine.id, configuration, signing)
     let persisted = signing.persistedStatements.filter { !$0.statement.isOfFinalModel && signing.signer.isGenuine($0) }
     firstStatements = Dictionary(persisted.map { ($0.statement.author, $0) }) { first, _ in first }
+    if signing.mayHaveLostRecords { firstStatements[machine.id] = signingGuard.incarnation }
     equivocationDetector = EquivocationDetector(configuration, signing)
   }
 
@@ -245,14 +246,14 @@ package struct SigningMachine: Machine {
     }
   }
 
-  /// Replies with the first known statement of `peer`, or if this node has lost its records and cannot know, with its
-  /// own.
+  /// Replies with the first known statement of `peer`, or if this node may have lost its records, with its own. It then
+  /// knows neither what `peer` has signed first, nor which generations it has entered itself.
   private mutating func answer(_ incarnation: SignedStatement, by peer: NodeID) -> [Action] {
     guard incarnation.statement.author == peer, incarnation.statement.subject == .incarnation,
       signer.isGenuine(incarnation)
     else { return [.reject(from: peer, .falseAccusation)] }
     let actions = firstStatements[id] == nil ? persist(incarnation) : []
-    let answer = firstStatements[peer] ?? firstStatements[id]
+    let answer = firstStatements[id] ?? firstStatements[peer]
     return actions + (answer.map { [.send(.statements(.firstStatement, [$0]), to: [peer])] } ?? [])
   }
 

@@ -150,7 +150,8 @@ package struct CertificateCheck: Encodable {
     var lines = [
       "If at most \(bound) Byzantine, this proves that honest servers ended the run with these numbers, and "
         + "with these names of tensors, columns and classes. No other model of generation "
-        + "\(generation ?? 0) of this run can be certified, unless a site has also lost its signing record.",
+        + "\(generation ?? 0) of this run can be certified, unless a site has also reset its signing records, as with "
+        + "a backup.",
       "That relies on the digest, which covers the servers' keys, so confirm it with the members of the run.",
       "It does not prove that the model is good, that it has no backdoor, or which data it has learned from.",
     ]

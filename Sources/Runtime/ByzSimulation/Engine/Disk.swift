@@ -16,6 +16,8 @@ struct Disk {
   var signed = SigningPosition()
   var statements: [SignedStatement] = []
   var proofs: [Evidence] = []
+  /// Whether it replaces a disk that was lost in this run. The node's key shows that.
+  var isReplacement = false
 
   /// Returns whether `checkpoint` was saved.
   ///

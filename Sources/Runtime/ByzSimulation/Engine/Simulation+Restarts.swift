@@ -116,6 +116,7 @@ extension Simulation {
   private func reboot(_ node: Int, hasDisk: Bool) throws {
     if !hasDisk {
       nodes[node].disk = Disk()
+      nodes[node].disk.isReplacement = true
       nodes[node].diskLosses += 1
       certificates?.forget(roster.id(node))
     }

@@ -268,10 +268,12 @@ package final class Simulation {
     let incarnation = Statement.Hash(SIMD4(UInt64(node), UInt64(previous?.diskLosses ?? 0), UInt64(outages), 1))
     let disk = previous?.disk ?? Disk()
     // The reservation interval is short, since a simulated step takes only a few milliseconds.
-    return Signing(
+    var signing = Signing(
       by: hooks.signer(signatures.signer), in: disk.promised?.generations.entered ?? 0, reserved: disk.reserved,
       incarnation: incarnation, persistedStatements: disk.statements, proofs: disk.proofs,
       reservingEvery: .milliseconds(50))
+    signing.mayHaveLostRecords = disk.isReplacement
+    return signing
   }
 
   func checkpoint(of node: NodeID) -> Checkpoint? { nodes[roster.number(node)].machine.checkpoints.last }

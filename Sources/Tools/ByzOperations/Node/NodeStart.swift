@@ -105,7 +105,7 @@ package struct NodeStart {
     let recordDirectory = signingRecords.map { KeyDirectory(path: $0) } ?? keyDirectory
     let signingRecord =
       try topology.areVectorsSigned
-      ? RestartRecord(in: recordDirectory.signingRecords(of: "\(node)"), run: topology.digestText) : nil
+      ? openSigningRecord(of: topology, in: recordDirectory, for: keyDirectory, isOfSite: admitted.terms != nil) : nil
     let directory = RunDirectory(path: runDirectory ?? RunDirectory.newPath(for: topology.name))
     let hasSigned = signingRecord?.reserved ?? SigningPosition() != SigningPosition()
     let reusedID =
@@ -165,6 +165,7 @@ package struct NodeStart {
     let logger = try openLog(of: node, in: directory, of: topology)
     // This is no error, since the node may have lost its files. A launcher has chosen or checked the id.
     if let advice = plan.reusedIDAdvice, !hasLauncher { logger.warning("\(advice)") }
+    if plan.signingRecord?.isReplacement == true { logger.warning("\(Self.warningOfLostRecord)") }
     ProgramEvent.listener.withLock { $0 = { if let warning = $0.warning { logger.warning("\(warning)") } } }
     do {
       let process = try Node(
@@ -181,7 +182,7 @@ package struct NodeStart {
   }
 
   /// The name of the Secret with the keys; nil unless the node runs in a pod.
-  private var secretName: String? { ProcessInfo.processInfo.environment[Pod.secretVariable] }
+  var secretName: String? { ProcessInfo.processInfo.environment[Pod.secretVariable] }
 
   /// Nil if links are not protected.
   private func readKey(of node: NodeID, in topology: Topology, _ admission: Admission) throws -> SecretKey? {

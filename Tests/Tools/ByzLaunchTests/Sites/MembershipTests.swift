@@ -81,7 +81,7 @@ import Testing
     let proposal = try consortium.propose("first", setting: ["workers.nodes.1={id: worker-1, site: beta, host: ward}"])
     let file = try consortium.accept(proposal, at: "beta/ward")
     #expect(file == root["beta/ward/beta-ward.pub"])
-    #expect(KeyDirectory(path: root["beta/ward/keys"]).entries == ["worker-1.secret"])
+    #expect(KeyDirectory(path: root["beta/ward/keys"]).entries.sorted() == ["worker-1.secret", "worker-1.signed"])
   }
 
   @Test func aHostThatHasNamedTheWrongSiteMustGiveUpItsKeys() throws {
