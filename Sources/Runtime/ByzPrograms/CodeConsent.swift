@@ -20,7 +20,8 @@ import Foundation
 /// Which Python files may be executed here.
 ///
 /// A topology, a grid or a run directory may come from an attacker. So a file runs only if the user has put it beside
-/// the topology or named it on the command line.
+/// the topology or named it on the command line. At a site, a topology may have arrived with the files beside it, so
+/// these run outside of the sandbox only once the user has chosen them.
 package struct CodeConsent: Sendable {
   private enum Location {
     /// The user named this file. Python files in its directory, or one level below, may run.
@@ -36,6 +37,8 @@ package struct CodeConsent: Sendable {
   private let files: [String]
   /// Absolute paths from other options.
   private var optionFiles: [String] = []
+  /// Whether files beside the topology need the user's choice, too.
+  package var needsChoice = false
 
   /// Consent to the Python files beside a file, and to `files`.
   ///
@@ -142,6 +145,28 @@ package struct CodeConsent: Sendable {
     }
   }
 
+  /// - Throws: unless the user has chosen all code of `nodes` that no sandbox would confine. Records the named files.
+  private func checkChoice(of topology: Topology, for nodes: [NodeID], from path: String) throws(TopologyError) {
+    // `Admission` confines the program of a topology with other hosts, unless that is the user's own.
+    guard needsChoice, case .beside(let named) = location, !topology.namesOtherHosts else { return }
+    let withoutLocation = CodeConsent(beside: nil, files: files).runningFiles(for: topology.code())
+    var problems: [String] = []
+    for file in topology.code(of: nodes) {
+      if files.contains(file.path) { for source in [named, path] { Authorship.recordChoice(of: file, in: source) } }
+      let isNamed =
+        withoutLocation[file.path] != nil || optionFiles.contains(file.path)
+        || file.source.mainFiles.map(realPath).contains(realPath(named))
+      if isNamed || ProgramFiles.isProposed(file.source.directory) { continue }
+      if [named, path].allSatisfy({ Authorship.hasChosen(file, in: $0) }) { continue }
+      problems.append(
+        "\(file.field): this account has accepted proposals, so it runs only code that you have chosen: read "
+          + "\(file.path.shown(atMost: 1000)), then add --code \(file.path.shellQuoted) once, or add --sandbox")
+    }
+    guard problems.isEmpty else {
+      throw TopologyError(problems: (problems + topology.argumentLines(of: nodes)).map { "\(path): \($0)" })
+    }
+  }
+
   private func objection(to file: CodeFile) -> String {
     let path = file.path.shown(atMost: 1000)
     let sentence =
@@ -172,6 +197,7 @@ package struct CodeConsent: Sendable {
       let arguments = isProgramRefused ? topology.argumentLines(of: nodes) : []
       throw TopologyError(problems: (refused.map(objection) + arguments).map { "\(path): \($0)" })
     }
+    try checkChoice(of: topology, for: nodes, from: path)
     PermittedCode.add(running.values)
     return topology.movingCode { running[$0.path] ?? $0.path }
   }

@@ -33,8 +33,9 @@ package struct CodeChoice {
         "--code \(file): must be a Python file, whose name ends in .py, or the directory of a Flower app")
       try require(access(file, F_OK) == 0, "--code \(file): no such file")
     }
-    return CodeConsent(beside: path, isInRun: isInRun, files: sources.map(\.path))
-      .adding(optionsOf: topology ?? path, assignments: assignments, faults: faults)
+    var consent = CodeConsent(beside: path, isInRun: isInRun, files: sources.map(\.path))
+    consent.needsChoice = Authorship.isSite && sandbox.sandbox == nil
+    return consent.adding(optionsOf: topology ?? path, assignments: assignments, faults: faults)
   }
 
   /// Reads a topology for an `Admission`. None of its code runs.

@@ -106,6 +106,14 @@ package struct Membership {
     }
   }
 
+  /// The run that this host has begun and could resume, and whose terms `proposal` would replace; nil if there is none.
+  package func unfinishedRun(endedBy proposal: Proposal) -> String? {
+    guard let id = record.runs.last, id != proposal.runID, proposal.keylessNodes.isEmpty else { return nil }
+    let run = RunDirectory(path: "\(directory)/runs/\(id)")
+    let isOver = [.completed, .diverged].contains(run.readSummary()?.outcome)
+    return isOver || run.presentNodes.isEmpty ? nil : id
+  }
+
   private func checkKey(of node: NodeID, listed: PublicKey?) throws {
     let own = try keys.holdsSecretKey(of: "\(node)") ? keys.secretKey(of: "\(node)").publicKey : nil
     if let own, !isAdopting, !record.publicKeys.contains("\(own)") { throw Self.refusal(of: keys.file(of: "\(node)")) }

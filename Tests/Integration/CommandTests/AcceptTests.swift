@@ -61,7 +61,7 @@ import Testing
 
   @Test func aProposalThatIsNotAcceptedChangesNothing() throws {
     try sites.root.write("\u{1B}[2J\n", to: "proposer/program/notes.txt")
-    try sites.propose("second")
+    try sites.propose("second", ["--set", "launch.files=[notes.txt]"])
     let choices = ["--proxy", "socks5://gate:1080", "--allow-network"]
     let command = ["accept", sites.file("second")] + choices
     let shown = try expectRefusal("there is no terminal") { try sites.start(at: "beta", command) }
@@ -71,6 +71,28 @@ import Testing
     let wrong = ["--yes", String(repeating: "0", count: 64), "--compared"]
     try expectRefusal("--yes is not the fingerprint") { try sites.start(at: "beta", command + wrong) }
     try expectRefusal("add --compared") { try sites.accept("second", at: "beta", choices) }
+  }
+
+  @Test func anUnfinishedRunIsGivenUpOnlyByName() throws {
+    try sites.accept("first", at: "beta", ["--compared", "--no-trial"]).succeed()
+    try sites.root.makeDirectory("beta/runs/first/nodes/worker-0")
+    try sites.propose("second")
+    try expectRefusal("--abandon first") { try sites.accept("second", at: "beta", ["--no-trial"]) }
+    try sites.accept("second", at: "beta", ["--no-trial", "--abandon", "first"]).succeed()
+  }
+
+  @Test func aSiteRunsTheCodeBesideATopologyOnlyOnceItIsChosen() throws {
+    try sites.root.write("raise ValueError('has ' + 'run')\n", to: "mail/model.py")
+    func describe(_ fields: String, at site: String = "beta", _ options: String...) throws -> String {
+      let text = "{model: {python: model.py\(fields)}, servers: {count: 1}, workers: {count: 1}}"
+      let path = try sites.root.write(text, to: "mail/received.yaml")
+      return try sites.start(at: site, ["describe", path] + options).wait().errors
+    }
+    #expect(try describe("", at: "proposer").contains("has run"))
+    #expect(try describe("").contains("only code that you have chosen"))
+    #expect(try describe("", "--code", sites.root["mail/model.py"]).contains("has run"))
+    #expect(try describe(" ").contains("has run"))
+    #expect(try describe(", arguments: [--output, profile]").contains("only code that you have chosen"))
   }
 
   @Test func optionsThatCannotWorkChangeNothing() throws {

@@ -79,6 +79,9 @@ struct AcceptCommand: Command {
   @Flag(help: "Use the keys in a directory that you have moved. Never use this for keys that you have received.")
   var adopt = false
 
+  @Option(help: ArgumentHelp("Give up this unfinished run for the proposal. It can then not resume.", valueName: "run"))
+  var abandon: String?
+
   func validate() throws {
     if answer.compared && answer.yes == nil { throw ValidationError("--compared needs --yes") }
     let isForLaunch =
@@ -126,6 +129,7 @@ struct AcceptCommand: Command {
       try say(membership.tryProgram(of: topology, from: file, admission))
     }
     let publicKeys = try checkingUsage { try membership.accept(proposal, as: topology) }
+    Authorship.recordSite()
     try admission.storeGrants()
     if let publicKeys {
       try say(["send \(RunDirectory.shown(publicKeys)) to the proposer; the secret keys stay here"])
@@ -151,6 +155,11 @@ struct AcceptCommand: Command {
     let missing = membership.choices.dataPaths.first { !isDirectory($0) }
     try require(missing == nil || noTrial, "--data: there is no directory \(missing ?? "")")
     try membership.checkContinuation(by: proposal, as: topology)
+    guard let unfinished = membership.unfinishedRun(endedBy: proposal) else { return }
+    try require(
+      abandon == unfinished,
+      "the run \(unfinished) is not completed here, and could not resume after this proposal. Complete it first with "
+        + "\(executableName) accept \(Membership.acceptedFile) --launch, or give it up with --abandon \(unfinished)")
   }
 
   // MARK: - The question
