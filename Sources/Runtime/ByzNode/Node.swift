@@ -128,6 +128,9 @@ package final class Node {
       of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger, usesThread: true)
     privateStart = resumption.privateStart(after: record.earlierProcesses)
     let hasProgram = id.role == .worker && topology.model.hasProcess
+    if hasProgram, topology.hasLocalLayers, resumption != .none, record.earlierProcesses.began != nil {
+      try directory.checkLocalLayersAreKept(of: id)
+    }
     programState = try hasProgram ? directory.makeProgramState(of: id, isKept: resumption != .none) : nil
     output = try directory.makeOutput(of: id, in: topology)
     if resumption == .none, let previous = directory.archiveCheckpoints(of: id) {

@@ -32,7 +32,8 @@ extension WorkloadRun {
     // The result of a simulation must not depend on the speed of its host.
     stepLimitMilliseconds = common == nil ? topology.stepLimitMilliseconds(of: node) : nil
     isReproducible = common != nil && training.privacy == nil
-    privacy = training.privacy.map { PrivateRun($0, name: topology.name) }
+    let neighbours = topology.neighbours(of: node).filter { $0 != node }.map(\.description)
+    privacy = training.privacy.map { PrivateRun($0, name: topology.name, neighbours: neighbours) }
   }
 
   /// Like `init(of:in:)`, for a gradient that is computed only to find errors.

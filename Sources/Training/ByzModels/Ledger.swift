@@ -104,11 +104,13 @@ package struct Ledger: Sendable, Equatable {
 
   /// Makes the ledger if it is new, and replaces its limit.
   ///
-  /// - Parameter limit: nil for none.
+  /// - Parameter limit: nil for none. Until a site has chosen either, `ledger.py` limits the default ledger to the
+  ///   epsilon of its first run.
   package func setLimit(_ limit: Limit?) throws {
     try FileManager.default.createDirectory(
       atPath: path, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
     if let limit { return try JSON.write(limit, to: limitPath) }
+    _ = try OwnedDescriptor.appending(to: "\(path)/unlimited")
     if hasLimit { try FileManager.default.removeItem(atPath: limitPath) }
   }
 }
@@ -137,9 +139,12 @@ package struct PrivateRun: Encodable, Sendable {
   /// What identifies a simulation, whose workers have no state directory with a secret.
   package var session: String?
   package var start = Start.new
+  /// The other nodes of this host, whose workers charge the same ledger for their own data.
+  let neighbours: [String]
 
-  package init(_ settings: Privacy, name: String) {
+  package init(_ settings: Privacy, name: String, neighbours: [String] = []) {
     self.settings = settings
     self.name = name
+    self.neighbours = neighbours
   }
 }

@@ -24,6 +24,9 @@ package struct ValidationSample: Codable, Equatable, Sendable {
   package var error: Double?
   /// The number of examples whose loss is infinite or NaN; nil if there are none.
   package var overflows: Int?
+  /// The number of further examples, which could not be used; nil if there are none. The accuracy counts them as
+  /// wrong, and all other metrics leave them out.
+  package var skipped: Int?
   /// A Flower app's weight of these results in means, if that is not `examples`. It may count batches, for example.
   package var weight: Int?
 
@@ -46,6 +49,6 @@ package struct ValidationSample: Codable, Equatable, Sendable {
     return 1...1 << 48 ~= examples && counts.count <= Self.maxClasses
       && recognised?.count ?? counts.count == counts.count
       && (counts + [overflows ?? 0]).allSatisfy { 0...examples ~= $0 }
-      && 0..<1e150 ~= error ?? 0 && 1...1 << 48 ~= weight ?? 1
+      && 0..<1e150 ~= error ?? 0 && 1...1 << 48 ~= weight ?? 1 && 1...1 << 48 ~= skipped ?? 1
   }
 }

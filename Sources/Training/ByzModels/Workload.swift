@@ -213,6 +213,8 @@ package struct WorkloadRun: Sendable {
   package var privacy: PrivateRun?
   /// Whether gradients are used only for a site's evaluation, and never sent. If so, a ledger's limit does not apply.
   package var staysAtSite = false
+  /// Whether this is a trial before a stopped run continues. A program then skips the checks that only new runs get.
+  package var precedesResumption = false
   /// How long a program may take for a step before it is restarted; nil for no limit.
   package var stepLimitMilliseconds: Int?
   /// Where a worker's Flower app writes its results; nil to discard them.

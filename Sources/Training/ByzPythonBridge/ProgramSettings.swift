@@ -19,6 +19,7 @@ struct ProgramSettings: Encodable, Equatable {
       "threads": .integer(run.threads), "workers": .integer(run.workers), "steps": .integer(run.steps * run.localSteps),
       "full_batch": .integer(run.batch), "state": run.state.map { .text($0.path) },
       "reproducible": .bool(run.isReproducible), "stays_at_site": .bool(run.staysAtSite),
+      "precedes_resumption": .bool(run.precedesResumption),
       "path": .text(run.dataPath ?? model.dataPath), "partition_value": .number(model.partition.value),
       "partition": .text((run.usesAllExamples ? .own : model.partition.kind).rawValue),
       "balances_classes": .bool(run.training.balance == .classes || examples != nil),

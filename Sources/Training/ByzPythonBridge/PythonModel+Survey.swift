@@ -30,3 +30,11 @@ extension PythonModel {
     return (run.privacy == nil ? named(answer.names) : self, answer.warnings ?? [])
   }
 }
+
+extension Workload {
+  /// Whether this is a program whose loss is one of PyTorch's for classes, and whose classes have no names.
+  package var lacksClassNames: Bool {
+    guard let loss = (self as? PythonModel)?.description?.loss, names.classes.isEmpty else { return false }
+    return loss.lowercased().replacing("_", with: "").starts(with: /(binary)?crossentropy|nllloss|bce/)
+  }
+}

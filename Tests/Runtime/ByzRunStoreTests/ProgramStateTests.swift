@@ -19,4 +19,13 @@ import Testing
     var status = stat()
     #expect(lstat(state, &status) == 0 && status.st_mode == S_IFDIR | 0o700)
   }
+
+  @Test func lostLocalLayersStartAnewOnlyOnRequest() throws {
+    let temporary = TemporaryDirectory()
+    let directory = RunDirectory(path: temporary["run"])
+    try directory.makeDirectory(of: .worker(0))
+    #expect(throws: (any Error).self) { try directory.checkLocalLayersAreKept(of: .worker(0)) }
+    mkdir(directory.programState(of: .worker(0)), 0o700)
+    try directory.checkLocalLayersAreKept(of: .worker(0))
+  }
 }

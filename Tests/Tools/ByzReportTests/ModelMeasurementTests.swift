@@ -54,6 +54,16 @@ private func outcome(of requirements: [String], for result: Validation) throws -
     #expect(judgement.outcome == .undecided)
   }
 
+  @Test(arguments: [
+    ("recall[1]>=0.7", Requirement.Outcome.undecided), ("loss<=1", .undecided), ("accuracy<=0.99", .undecided),
+    ("accuracy>=0.5", .met),
+  ])
+  func skippedExamplesMeetNoRequirement(text: String, expected: Requirement.Outcome) throws {
+    var global = classifier([0.9, 0.9])
+    global.sample?.skipped = 20
+    #expect(try outcome(of: [text], for: global) == expected)
+  }
+
   @Test func oneInfiniteLossFailsAnyBound() throws {
     var global = classifier([0.9, 0.9])
     global.sample?.overflows = 1

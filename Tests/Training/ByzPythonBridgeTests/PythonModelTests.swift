@@ -26,6 +26,16 @@ import Testing
     #expect(PythonProcess.libraryPath(path, without: "/a/lib") == expected)
   }
 
+  @Test(arguments: [
+    ("CrossEntropyLoss", [String](), true), ("binary_cross_entropy_with_logits", [], true), ("nll_loss", [], true),
+    ("cross_entropy", ["healthy", "ill"], false), ("MSELoss", [], false), ("GaussianNLLLoss", [], false),
+  ])
+  func onlyAClassifierNeedsClassNames(loss: String, classes: [String], lacksNames: Bool) throws {
+    var model = try model("")
+    model.description = PythonDescription(tensors: [], statistics: 0, loss: loss)
+    #expect(model.named(DataNames(classes: classes)).lacksClassNames == lacksNames)
+  }
+
   /// Returns the fields of each request in the gradient.
   private static let reporting = """
     import byzsgd, numpy as np

@@ -12,7 +12,7 @@ package struct Requirement: Sendable {
     case met
     /// It holds nowhere in that interval.
     case failed
-    /// It holds in a part of the interval, or the metric was not measured.
+    /// It holds in a part of the interval, or the metric was not measured on all examples.
     case undecided
 
     /// Nil if there are no `outcomes`.
@@ -61,6 +61,9 @@ package struct Requirement: Sendable {
       guard let estimate else { return judgement(.undecided, "there is no \(name)") }
       let range = estimate.interval ?? estimate.value...estimate.value
       let measured = "the \(name) is \(estimate.text)"
+      if let skipped = result.sample?.skipped, metric != "accuracy" || comparison.hasPrefix("<") {
+        return judgement(.undecided, "\(measured), but \(skipped) examples could not be used: repair or remove them")
+      }
       return switch [range.lowerBound, range.upperBound].count(where: holds) {
       case 2: judgement(.met, measured)
       case 0 where hasUntrainedLayers: judgement(.undecided, "\(measured), but the local layers are untrained")

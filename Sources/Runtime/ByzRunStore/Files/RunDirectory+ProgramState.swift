@@ -35,6 +35,15 @@ extension RunDirectory {
     return files.contains { ["state-", "recent-", "final-"].contains(where: $0.hasPrefix) }
   }
 
+  /// Checks that `worker`, which has local layers and has run here before, can continue with them.
+  package func checkLocalLayersAreKept(of worker: NodeID) throws(Failure) {
+    let state = programState(of: worker)
+    if isDirectory(state) { return }
+    throw Failure(
+      description: "\(state) is missing, so the local layers of \(worker) are lost: restore that directory, or create "
+        + "an empty one to train them anew")
+  }
+
   /// Whether the program has run under terms or in a sandbox, so that later commands must use one, too.
   package func hasProposedProgram(in topology: Topology) -> Bool {
     access("\(path)/sandboxed", F_OK) == 0 || topology.quorums.nodeIDs.contains { terms(of: $0, in: topology) != nil }

@@ -16,7 +16,8 @@ struct LedgerCommand: Command {
         \(executableName) ledger patients --limit 8 --examples 5000
 
       A run uses the ledger named by the environment variable BYZSGD_LEDGER, or else the one called default. If that \
-      ledger has a limit, the site computes only differentially private gradients, whatever the topology says.
+      ledger has a limit, the site computes only differentially private gradients, whatever the topology says. Until \
+      you set its limit, the ledger default permits only the epsilon of its first launched run.
 
       Ledgers are kept in $XDG_STATE_HOME/byzsgd/ledgers, by default under ~/.local/state. Showing one needs Python \
       with Opacus.

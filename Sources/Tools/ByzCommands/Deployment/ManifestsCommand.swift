@@ -91,6 +91,10 @@ struct ManifestsCommand: Command {
       "\(path): faults: your nodes would attack or fail: \(attacking.map(\.description).joined(separator: ", ")); "
         + "remove these faults, or confirm a test with --fault")
     try checkingUsage { try Ledger.admit(described.training.privacy) }
+    try require(
+      !Ledger.isCurrentLimited || nodes.allSatisfy { $0.role == .server },
+      "this site's ledger has a limit, but a pod has its own ledger, so its worker could exceed that limit: start the "
+        + "worker on this host, or for other data, name a ledger without a limit in \(Ledger.variable)")
     let topology = try checkingUsage { try consent.permit(described, for: nodes, from: path) }
     settings.programs = try checkingUsage(of: path) {
       if let sealed = settings.terms?.program { return [try ProgramFiles(directory: sealed.copy, in: topology)] }

@@ -2,6 +2,7 @@ import ByzOperations
 import ByzSites
 import ArgumentParser
 import ByzLaunch
+import ByzPythonBridge
 import ByzRunStore
 import ByzSystem
 import ByzText
@@ -70,6 +71,13 @@ struct ProposeCommand: Command {
     try require(RunName.isGood(id), "'\(id.shown())' cannot be the id of a run; use letters, digits, '.', '_' and '-'")
     described.runID = id
     if let previous { try checkContinuation(ofSites: previous.topology, to: described) }
+    // A continued run keeps the names with which it has begun.
+    try require(
+      previous != nil || !described.model.lacksClassNames
+        || described.hostNames(of: described.quorums.workerIDs).count == 1,
+      "\(topology): the program's loss is one for classes, but nothing says which number is which class, so each site "
+        + "could number them differently. Pass their list, as in classes=['healthy', 'ill'], and return the targets "
+        + "as these texts. If all sites have the same numbers by design, as for tokens, pass classes=range(COUNT)")
     let proposal = try checkingUsage { try Proposal(of: described, at: topology, continuing: previous) }
     let path = file ?? "\(id).\(Proposal.fileExtension)"
     // A forgotten --set would otherwise show only at the partners.

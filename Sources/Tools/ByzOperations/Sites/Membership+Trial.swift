@@ -22,7 +22,8 @@ extension Membership {
     let nodes = try unpacked.nodes(ofSite: choices.site)
     let topology = try checkingUsage { try prepare(unpacked, from: file, for: nodes, admission) }
     defer { topology.model.release() }
-    let errors = Preflight.errors(of: nodes, in: topology)
+    let hasBegun = unpacked.runID.map { isDirectory("\(directory)/runs/\($0)") } ?? false
+    let errors = Preflight.errors(of: nodes, in: topology, isResuming: hasBegun)
     guard errors.isEmpty else { throw Failure(description: errors.joined(separator: "\n")) }
     _ = try survey(topology, at: nodes)
     topology.model.release()

@@ -31,7 +31,10 @@ package struct ModelMeasurement: Encodable {
   package func headline(naming classes: [String]) -> String {
     let examples = global.sample.map { "\($0.examples) \(data) examples" } ?? "\(data) data"
     let owner = worker.map { " of \($0)" } ?? ""
-    let parts = [global.text(naming: classes), global.loss == nil ? "no finite loss" : "", "on \(examples)\(owner)"]
+    let parts = [
+      global.text(naming: classes), global.loss == nil ? "no finite loss" : "", "on \(examples)\(owner)",
+      global.sample?.skipped.map { "and \($0) unusable ones" } ?? "",
+    ]
     return parts.filter { !$0.isEmpty }.joined(separator: ", ")
   }
 

@@ -105,7 +105,8 @@ package struct Preflight {
         // Each node has its own process. A program may load its data only once.
         defer { model.release() }
         let start = try model.initialParameters(seed: topology.seed)
-        let run = WorkloadRun(preflightOf: node, in: topology)
+        var run = WorkloadRun(preflightOf: node, in: topology)
+        run.precedesResumption = isResuming
         if node.role == .server {
           if topology.hasData(node) { _ = try model.evaluator(in: run).evaluate(start) }
         } else {
