@@ -5,8 +5,10 @@
 //
 // A run moves into the directory `runs` of its `SweepDirectory` only when it has finished. So a sweep can be
 // interrupted, and reuses these runs when it starts again. Runs execute a copy of the user's Python files
-// (`SweptCode`), which their ids cover, so a result is not reused after these files have changed.
+// (`SweptCode`), which their ids cover, so a result is not reused after these files have changed. Nor is it after a
+// change of any other file that its program has read (`ProgramInputs`).
 
+import ByzPythonBridge
 import ByzRunStore
 import ByzSystem
 import ByzTopology
@@ -80,7 +82,8 @@ package final class Sweep {
     var unwanted = others.map(row)
     for index in unwanted.indices { unwanted[index].isExcluded = true }
     self.others = unwanted
-    knownRuns = Set((rows + unwanted).compactMap { $0.run?.id })
+    knownRuns = Set(
+      (rows + unwanted).filter { $0.summary != nil || $0.run.map(directory.isStale) != true }.compactMap { $0.run?.id })
     (waiting, progress) = Self.queue(rows, jobs: jobs)
   }
 
@@ -189,7 +192,7 @@ package final class Sweep {
     }
     if let previous = progress.previous { display.show(previous) }
     for run in (rows + others).filter({ $0.summary == nil }).compactMap(\.run) {
-      if let sentence = try directory.archiveUnreadableResult(of: run) { display.show("warning: \(sentence)") }
+      if let sentence = try directory.archiveUnusableResult(of: run) { display.show("warning: \(sentence)") }
     }
     if let name = directory.archivePreviousResults(besides: knownRuns) {
       display.show("results of another grid, program or kind of run were moved to \(name)")
@@ -246,7 +249,11 @@ package final class Sweep {
           executable, kind.command, directory.topology(of: run), "--run-directory",
           directory.runDirectory(of: run).path, "--quiet", "--launched-by", "\(getpid())",
         ] + topology.code().flatMap { ["--code", $0.path] }
-      running.append((run, try ChildProcess("the run \(run.id)", arguments, errors: directory.log(of: run))))
+      var variables = ProcessInfo.processInfo.environment
+      variables[ProgramInputs.variable] = directory.inputs(of: run)
+      let process = try ChildProcess(
+        "the run \(run.id)", arguments, errors: directory.log(of: run), environment: variables)
+      running.append((run, process))
     }
   }
 
@@ -269,7 +276,9 @@ extension Sweep {
       if directory.hasResult(of: run), let found = changeOfSources(of: run) {
         change = found
         directory.discard(run)
-      } else if let summary = try directory.moveToFinished(run, keepingNodes: keepsNodes) {
+      } else if let summary = try directory.moveToFinished(
+        run, keepingNodes: keepsNodes, code: sources.root(for: run.topology))
+      {
         try note(.ended(summary), of: run)
       } else {
         let log = directory.log(of: run)

@@ -65,11 +65,36 @@ package final class SweepDirectory {
 
   func log(of run: SweptRun) -> String { "\(workingDirectory(of: run))/log.txt" }
 
+  private static let inputsName = "inputs.jsonl"
+
+  /// The file in which the processes of `run` list the `ProgramInputs`.
+  func inputs(of run: SweptRun) -> String { "\(workingDirectory(of: run))/\(Self.inputsName)" }
+
   func runDirectory(of run: SweptRun) -> RunDirectory { RunDirectory(path: "\(workingDirectory(of: run))/run") }
 }
 
 extension SweepDirectory {
-  func result(of run: SweptRun) -> RunSummary? { Self.readSummary(in: finished(run)) }
+  func result(of run: SweptRun) -> RunSummary? { isStale(run) ? nil : Self.readSummary(in: finished(run)) }
+
+  /// Whether a file that the finished `run` has read has changed since.
+  func isStale(_ run: SweptRun) -> Bool {
+    readInputs(at: "\(finished(run).path)/\(Self.inputsName)").contains { $0 != ProgramInputs.Input(at: $0.path) }
+  }
+
+  private func readInputs(at file: String) -> [ProgramInputs.Input] {
+    let lines = RunDirectory(path: path).read(file, atMost: 1 << 32)?.split(separator: UInt8(ascii: "\n")) ?? []
+    return lines.compactMap { try? JSON.value(ProgramInputs.Input.self, in: $0) }
+  }
+
+  /// Stores the inputs of an ended run with it, except for its own files, its copy of the `code`, and temporary files.
+  private func keepInputs(of run: SweptRun, code: String?) throws {
+    let lasting = readInputs(at: inputs(of: run)).filter {
+      ![path, code ?? path].contains(where: $0.path.isWithin) && ($0.stamp == nil || access($0.path, F_OK) == 0)
+    }
+    if lasting.isEmpty { return }
+    let lines = try Set(lasting.map { try JSON.line(of: $0) }).sorted()
+    try replaceFile(at: "\(runDirectory(of: run).path)/\(Self.inputsName)", with: Data(lines.joined().utf8))
+  }
 
   /// A real run may have failed because the host was busy. A simulated run would fail again.
   func reusableResult(of run: SweptRun) -> RunSummary? {
@@ -135,13 +160,14 @@ extension SweepDirectory {
   /// Moves an ended run to the finished ones, without most of its nodes' files unless they are to be kept.
   ///
   /// - Returns: the summary; nil if there is none, and then nothing is moved.
-  func moveToFinished(_ run: SweptRun, keepingNodes: Bool) throws -> RunSummary? {
+  func moveToFinished(_ run: SweptRun, keepingNodes: Bool, code: String? = nil) throws -> RunSummary? {
     let made = runDirectory(of: run)
     guard let summary = Self.readSummary(in: made) else { return nil }
     let files = FileManager.default
     // Drops the addresses of sockets and the paths of copies, but keeps the description of the user's program.
     let model = run.topology.model.changingProgram { $0.described(as: (try? made.readTopology().model) ?? $0) }
     try Data(run.topology.computing(with: model).yaml.utf8).write(to: URL(filePath: made.topology))
+    try keepInputs(of: run, code: code)
     if !keepingNodes { try thin(run, in: made) }
     try files.createDirectory(atPath: "\(path)/runs", withIntermediateDirectories: true)
     // Renaming fails if a result is there. It stays if another task has made it, and is replaced if it is of no use.
@@ -159,15 +185,18 @@ extension SweepDirectory {
     rmdir(running)
   }
 
-  /// Renames the directory of a finished run whose summary cannot be read, since repeating the run would replace it.
+  /// Renames the directory of a finished run that is stale or has an unreadable summary, since repeating the run would
+  /// replace it.
   ///
-  /// - Returns: a sentence about that; nil if there is no such directory.
-  func archiveUnreadableResult(of run: SweptRun) throws -> String? {
+  /// - Returns: a sentence about an unreadable summary; nil if there is none.
+  func archiveUnusableResult(of run: SweptRun) throws -> String? {
     let directory = finished(run)
-    guard access(directory.path, F_OK) == 0, directory.readSummary() == nil else { return nil }
-    let number = (1...).first { access("\(directory.path)-unreadable-\($0)", F_OK) != 0 } ?? 1
-    let archive = "\(directory.path)-unreadable-\(number)"
+    let isReadable = directory.readSummary() != nil
+    guard access(directory.path, F_OK) == 0, !isReadable || isStale(run) else { return nil }
+    let stem = "\(directory.path)-\(isReadable ? "stale" : "unreadable")"
+    let archive = "\(stem)-\((1...).first { access("\(stem)-\($0)", F_OK) != 0 } ?? 1)"
     guard rename(directory.path, archive) == 0 else { throw WriteFailure(path: archive, Errno.last) }
+    if isReadable { return nil }
     return "\(RunDirectory.shown(directory.summary)) cannot be read, so the run counts as unfinished; its files are "
       + "now in \(RunDirectory.shown(archive))"
   }

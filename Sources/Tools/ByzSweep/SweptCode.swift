@@ -43,11 +43,14 @@ struct SweptCode {
     (copies[topology.code()].map { $0.digest + library } ?? "") + data.digests(for: topology)
   }
 
+  /// The directory beneath which the run of `topology` has its copy; nil if it has no code.
+  func root(for topology: Topology) -> String? { copies[topology.code()]?.root }
+
   /// `topology` as its run gets it.
   ///
   /// A proposed program stays where it is, since its place decides what the sandbox shows. Each run seals it again.
   func applied(to topology: Topology) -> Topology {
-    guard Confinement.current == nil, let root = copies[topology.code()]?.root else { return topology }
+    guard Confinement.current == nil, let root = root(for: topology) else { return topology }
     // A script finds its data where they are. Those in the directory of an app are part of the copy.
     return topology.model.hasOwnRounds ? topology.movingCode(beneath: root) : topology.movingCode { root + $0.path }
   }

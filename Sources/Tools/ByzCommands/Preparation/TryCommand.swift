@@ -75,6 +75,7 @@ struct TryCommand: Command {
         + "tries a proposal")
     // If the program misses a file, its error then names the options of this command.
     setenv("BYZSGD_TRY", "1", 1)
+    if data != nil || testData != nil { ProgramInputs.startListing() }
     let display = Display(isQuiet: terminal.quiet)
     var trial = SingleWorkerTrial(
       of: program, assignments: fields.assignments + arguments.assignments, sandbox: try sandbox.choice())
@@ -91,6 +92,9 @@ struct TryCommand: Command {
     let rise = summary.findings.first(where: \.isExplodedLoss)
     // A program can still fail after the last step.
     let hasWorked = summary.outcome == .completed && summary.lost.isEmpty
+    for (directory, option) in [(data, "--data"), (testData, "--test-data")] where hasWorked {
+      try ProgramInputs.requireUse(of: directory.map(RunDirectory.absolute), from: option, by: topology.model.python)
+    }
     if terminal.json {
       let status = try terminal.output.report(summary, directory)
       return status == ExitStatus.completed && (rise != nil || !hasWorked) ? ExitStatus.failed : status

@@ -75,6 +75,7 @@ struct EvaluateCommand: Command {
     try require(
       !recorded || !isFile && program == nil && data == nil && kind != .test && !compareAlone,
       "--recorded only reads a run directory; leave out the program, --data, --test and --compare-alone")
+    if data != nil { ProgramInputs.startListing() }
     return try isFile ? evaluateFile() : evaluateRun()
   }
 

@@ -2,6 +2,7 @@ import ByzModels
 import ByzNode
 import ByzNumerics
 import ByzProtocol
+import ByzPythonBridge
 import ByzReport
 import ByzRunStore
 import ByzSimulation
@@ -39,7 +40,9 @@ package struct ModelEvaluator {
     try require(dataPath == nil || !(topology.model is AnalyticProblem), "--data: this model needs no data")
     for kind in kinds {
       let results = try kind == .test ? test() : workers.compactMap(validate)
-      if !results.isEmpty { return results }
+      if results.isEmpty { continue }
+      try ProgramInputs.requireUse(of: dataPath, from: "--data", by: topology.model.python)
+      return results
     }
     try require(
       !(topology.model is SwiftModel),
