@@ -33,14 +33,15 @@ extension CodeConsent {
     }
     // A single node uses one process for everything.
     let model = running.model(of: nodes.count == 1 ? nodes[0] : nil)
+    // Nodes that start on their own would each find their own names and frozen tensors, which nobody compares.
+    let servesAll = served.count == topology.quorums.nodeIDs.count
+    let keepsDescription = !servesAll && model.hasProcess && model.isDescribed
     let described: any Workload
     do {
-      described = try model.described(seed: running.seed)
+      described = try keepsDescription ? model : model.described(seed: running.seed)
     } catch {
       throw UsageFailure(description: error.inWords, nodeStatus: ExitStatus.ofNode(after: error))
     }
-    // Nodes that start on their own would each find the names of their own data, and so have different digests.
-    let servesAll = served.count == topology.quorums.nodeIDs.count
     let whole = try checkingUsage {
       let known = running.computing(with: described)
       let needsDryRun = servesAll && !(running.isDescribed && running.knowsSteps)

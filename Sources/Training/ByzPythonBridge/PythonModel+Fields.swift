@@ -185,7 +185,7 @@ extension PythonDescription {
     ).inDigestAsYAML,
     .init(
       "frozen", optional: \.frozen, Form(["type": ["object", "null"]], yaml: { $0.yaml }, read: { FrozenSamples($0) }),
-      "A few values of each frozen tensor, and the seed of the model that had them. A program with other values does "
-        + "not train. `byzsgd describe` writes it here."),
+      "A few values and random projections of each frozen tensor, and the seed of the model that had them. A program "
+        + "with other tensors does not train. `byzsgd describe` writes it here."),
   ]
 }

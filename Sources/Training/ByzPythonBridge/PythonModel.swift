@@ -189,8 +189,16 @@ extension PythonModel: Workload {
   /// True if the topology or the program has described the tensors.
   package var isDescribed: Bool { description != nil }
 
-  /// Starts the program, unless the tensors are known.
-  package func described(seed: UInt64) throws -> PythonModel { try isDescribed ? self : redescribed(seed: seed) }
+  /// Starts the program, unless the tensors are known, and the frozen ones are known for this seed and initial model.
+  package func described(seed: UInt64) throws -> PythonModel {
+    guard let description else { return try redescribed(seed: seed) }
+    guard description.frozen?.isStale(seed: seed, areFromFile: program.options.initialModel != nil) == true else {
+      return self
+    }
+    var model = self
+    model.description?.frozen = try program.describe(seed: seed).frozen
+    return model
+  }
 
   /// Ends the program's process.
   package func release() { program.stop() }

@@ -24,6 +24,7 @@ final class PythonProcess {
     let version = 1
     let seed: UInt64
     var initialModel: String?
+    let listsInputs = ProgramInputs.areListed
   }
 
   private struct ErrorReply: Decodable {
@@ -40,15 +41,16 @@ final class PythonProcess {
 
   private struct Introduction: Decodable {
     let trained: PythonDescription
-    let frozen: [Double]
+    let frozen, projections: [Double]
     let descends, protects, tests, validates: Bool
 
-    private enum Key: CodingKey { case frozen, descends, protects, tests, validates }
+    private enum Key: CodingKey { case frozen, projections, descends, protects, tests, validates }
 
     init(from decoder: any Decoder) throws {
       trained = try PythonDescription(from: decoder)
       let fields = try decoder.container(keyedBy: Key.self)
       frozen = try fields.decodeIfPresent([Double].self, forKey: .frozen) ?? []
+      projections = try fields.decodeIfPresent([Double].self, forKey: .projections) ?? []
       descends = try fields.decodeIfPresent(Bool.self, forKey: .descends) ?? false
       protects = try fields.decodeIfPresent(Bool.self, forKey: .protects) ?? false
       tests = try fields.decodeIfPresent(Bool.self, forKey: .tests) ?? true
@@ -70,7 +72,8 @@ final class PythonProcess {
     process.tests = answer.tests
     process.validates = answer.validates
     var description = answer.trained
-    description.frozen = FrozenSamples(seed: seed, areFromFile: options.initialModel != nil, values: answer.frozen)
+    description.frozen = FrozenSamples(
+      seed: seed, areFromFile: options.initialModel != nil, values: answer.frozen, projections: answer.projections)
     return (process, description)
   }
 
@@ -180,7 +183,9 @@ final class PythonProcess {
     encoder.keyEncodingStrategy = .convertToSnakeCase
     let line = try encoder.encode(request) + Data("\n".utf8)
     do { try socket.send(ArraySlice(line)) } catch { throw death() }
-    return try Self.answer(in: try readLine(within: limit), of: program)
+    let answer = try readLine(within: limit)
+    try ProgramInputs.note(answer: answer)
+    return try Self.answer(in: answer, of: program)
   }
 
   static func answer<Answer: Decodable>(in line: Data, of program: String) throws(PythonError) -> Answer {

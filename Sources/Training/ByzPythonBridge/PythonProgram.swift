@@ -240,7 +240,8 @@ struct PythonDescription: Hashable, Sendable {
       return "it must call \(loop.function), as in the topology"
     }
     if let theirs = other.frozen, let name = frozen?.difference(from: theirs, among: statisticTensors) {
-      return "its frozen tensor \(name) has other values than model.frozen in the topology"
+      return "its frozen tensor \(name) has other values than model.frozen in the topology, which \(executableName) "
+        + "describe writes for one seed and initial_model"
     }
     return loss == other.loss ? nil : "its loss is \(other.loss) and must be \(loss), as in the topology"
   }
