@@ -97,11 +97,16 @@ import Testing
     return try fixture.history().nodeFindings(workers: workers).first { $0.node == .worker(5) }
   }
 
-  @Test func aRarelyUsedWorkerIsNamedOnlyIfItDiffers() throws {
-    #expect(try finding { $0.deviation = Deviation(distance: 1.2, cosine: 0.4) } == nil)
-    #expect(try finding { $0.deviation = Deviation(distance: 1.2, cosine: 0) } != nil)
-    #expect(try finding { $0.deviation = Deviation(distance: 3, cosine: 0.5) } != nil)
-    #expect(try finding { $0.weight = 0.2 } == nil)
+  @Test func aRarelyUsedWorkerIsSuspectedOnlyIfItDiffers() throws {
+    let plain = Finding.hardlyUsedWorker(node: .worker(5), used: 0.04)
+    #expect(try finding { $0.deviation = Deviation(distance: 1.2, cosine: 0.4) } == plain)
+    #expect(
+      try finding { $0.deviation = Deviation(distance: 1.2, cosine: 0) }?.sentence(in: nil).contains("counted little")
+        == true)
+    #expect(
+      try finding { $0.deviation = Deviation(distance: 3, cosine: 0.5) }?.sentence(in: nil).contains("counted little")
+        == true)
+    #expect(try finding { $0.weight = 0.2 } == plain)
   }
 
   @Test func neitherItsSizeNorARestartIsGivenAsACause() throws {

@@ -55,6 +55,9 @@ extension Finding {
         + "show that the rule withstands it"
     case .underusedWorker(let node, let own, let usual):
       return "\(name(node)) counted little: \(own.text) (the median worker: \(usual.text))"
+    case .hardlyUsedWorker(let node, let used):
+      return "the rule used \(percent(used)) of the updates of \(name(node)), as happens to honest sites with unusual "
+        + "data; evaluate the model there"
     case .distantServer(let node, let distance):
       return
         "the models of \(name(node)) differ from the median model by \(readable(distance, digits: 2)) times its norm"

@@ -31,6 +31,8 @@ package enum Finding: Codable, Equatable, Sendable {
   case lateAttacker(node: NodeID, arrived: Double)
   /// The rule rarely used a worker's momentums that arrived in time.
   case underusedWorker(node: NodeID, own: Influence, usual: Influence)
+  /// The rule hardly used a worker's momentums, and no other finding says so or explains it.
+  case hardlyUsedWorker(node: NodeID, used: Double)
   /// A server's models were far from the median model. The distance is divided by that model's norm.
   case distantServer(node: NodeID, distance: Double)
   /// These input columns of a worker are far larger than at other sites, the first one by `factor`.
@@ -65,7 +67,8 @@ package enum Finding: Codable, Equatable, Sendable {
       .differingConfigurations:
       nil
     case .lateWorker(let node, _, _), .slowWorker(let node, _), .lateAttacker(let node, _),
-      .underusedWorker(let node, _, _), .distantServer(let node, _), .oversizedInputs(let node, _, _),
+      .underusedWorker(let node, _, _), .hardlyUsedWorker(let node, _), .distantServer(let node, _),
+      .oversizedInputs(let node, _, _),
       .misfitLabels(let node, _, _):
       node
     }

@@ -23,7 +23,9 @@ extension RunHistory {
       let lacksMisfit = report.misfit == nil && step > topology.training.misfitStep + 1
       return lacksMisfit || own.deviation?.isExtreme == true
     }
-    return ofData + distantServers + ofWorkers
+    let named = Set((ofData + ofWorkers).filter { if case .slowWorker = $0 { false } else { true } }.map(\.node))
+    let others = seen.filter { $0.isHardlyUsed && !named.contains($0.worker) }
+    return ofData + distantServers + ofWorkers + others.map { .hardlyUsedWorker(node: $0.worker, used: $0.own.used) }
   }
 
   /// What the servers have told the workers of a site that `isLedByWorkers`. Only that compares them with others.

@@ -59,6 +59,12 @@ struct WorkerObservation {
     return pace
   }
 
+  /// Whether the rule used it less than a quarter as often as the median worker, whatever the cause is.
+  var isHardlyUsed: Bool {
+    steps >= Self.minSteps && own.used < usual.used / 4
+      && Self.isFar(own.used, below: usual.used, in: Double(steps) * arrived)
+  }
+
   private var isLeftOut: Bool {
     let isRare = Self.isFar(own.used, below: usual.used, in: Double(steps) * arrived)
     if isRare, steps >= Self.minSteps, own.used < Self.minUse * usual.used { return true }

@@ -75,7 +75,7 @@ extension Finding {
     switch self {
     case .lateWorker, .lateAttacker: "often late"
     case .slowWorker: "slow"
-    case .underusedWorker: "little influence"
+    case .underusedWorker, .hardlyUsedWorker: "little influence"
     case .distantServer: "deviating models"
     case .oversizedInputs: "large inputs"
     case .misfitLabels: "labels do not fit"
