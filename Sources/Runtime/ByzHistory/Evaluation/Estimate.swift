@@ -10,7 +10,7 @@ package struct Estimate: Equatable {
 
   private enum Spread: Equatable {
     case share(examples: Int)
-    case mean(standardError: Double)
+    case mean(standardError: Double, isSigned: Bool)
   }
 
   /// So many standard errors make an interval of 95 %, which is the one that is shown.
@@ -24,20 +24,27 @@ package struct Estimate: Equatable {
     spread = examples.map { .share(examples: $0) }
   }
 
-  init(mean: Double, standardError: Double?) {
+  /// - Parameter isSigned: whether some of the averaged values are negative.
+  init(mean: Double, standardError: Double?, isSigned: Bool = false) {
     value = mean
-    spread = standardError.map { .mean(standardError: $0) }
+    spread = standardError.map { .mean(standardError: $0, isSigned: isSigned) }
   }
 
   /// The interval of 95 %; nil if the sampling error is unknown.
   /// For a share it is the score interval, which also holds near 0 and 1.
+  /// For a mean of non-negative values it is symmetric on a logarithmic scale. Such values have a long upper tail, and
+  /// a sample that misses the tail has both a low mean and a low standard error.
   ///
   /// Source: Wilson, "Probable Inference, the Law of Succession, and Statistical Inference" (JASA 22, 1927).
   package var interval: ClosedRange<Double>? {
     let z = Self.shownErrors
     switch spread {
     case nil: return nil
-    case .mean(let error): return (value - z * error)...(value + z * error)
+    // The standard error of non-negative values is at most their mean, or a little more if they have weights.
+    case .mean(let error, false) where error < 2 * value:
+      let factor = exp(z * error / value)
+      return (value / factor)...(value * factor)
+    case .mean(let error, _): return (value - z * error)...(value + z * error)
     case .share(let examples):
       let n = Double(examples)
       let centre = (n * value + z * z / 2) / (n + z * z)
@@ -69,7 +76,7 @@ extension Validation {
   /// Infinite if the loss of any example is not finite, even if the program has left those out of its mean.
   package var lossEstimate: Estimate? {
     if sample?.overflows ?? 0 > 0 { return Estimate(mean: .infinity, standardError: nil) }
-    return loss.map { Estimate(mean: $0, standardError: sample?.error) }
+    return loss.map { Estimate(mean: $0, standardError: sample?.error, isSigned: sample?.signed == true) }
   }
 
   /// In the order of the classes.
