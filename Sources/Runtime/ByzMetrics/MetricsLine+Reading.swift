@@ -6,7 +6,7 @@ extension MetricsLine {
   // swift-format-ignore: AlwaysUseLowerCamelCase
   /// The names are the keys, since converting them would take a third more time.
   private struct Fields: Decodable {
-    let seconds, started, continued, loss, value, bound, accuracy, best_accuracy, epsilon: Double?
+    let seconds, started, continued, loss, value, bound, accuracy, best_accuracy, epsilon, proven_bound: Double?
     let omitted, steps, spent: Int?
     let nonfinite_steps, unusable_examples, resets: Int?
     let generation, at_step, repeated_steps, highest_step: Int?
@@ -129,6 +129,7 @@ extension MetricsLine {
       return .repeated(RepeatedSteps(count: count, highestStep: step))
     }
     if let sent = fields.sent { return .sent(sent) }
+    if let bound = fields.proven_bound { return .proven(bound: bound) }
     if fields.ready == true { return .ready }
     return fields.started.map { .started(at: $0) } ?? fields.continued.map { .continued(at: $0) }
   }

@@ -32,6 +32,8 @@ package enum MetricsEvent: Equatable, Sendable {
   case continued(at: Double)
   /// The process is ready for its first step.
   case ready
+  /// What the release of a server's process has proven of the rule: the highest variance to norm that it tolerates.
+  case proven(bound: Double)
   /// A server resumed from its checkpoint of this step. It may have reached later steps before.
   case resumed(step: Int)
   /// The node entered a generation at `step`, after `claimants` had claimed a restart.
@@ -117,6 +119,7 @@ extension MetricsLine {
       add("repeated_steps", steps.count.description)
       add("highest_step", steps.highestStep.description)
     case .ready: add("ready", "true")
+    case .proven(let bound): add("proven_bound", bound)
     case .resumed(let step): add("resumed", step.description)
     case .updated(let step, let workers, let selected, let projection, let noise, let hasFewInputs):
       add("step", step.description)

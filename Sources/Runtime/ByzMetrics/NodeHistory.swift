@@ -66,6 +66,8 @@ package struct NodeHistory: Sendable {
   package private(set) var counts: [NodeID: MomentumCounts] = [:]
   /// The highest accuracy, which `evaluations` may lack in a long run.
   package private(set) var bestAccuracy: Double?
+  /// The last `MetricsEvent.proven`.
+  package private(set) var provenBound: Double?
   /// The last generations since the run was started or resumed, by number.
   package private(set) var generations: [Int: Entry] = [:]
 
@@ -173,6 +175,7 @@ package struct NodeHistory: Sendable {
         loss: loss.flatMap { Bounds.isMetric($0) ? $0 : nil },
         metrics: Bounds.areNames(reportedMetrics.keys)
           ? reportedMetrics.filter { Bounds.isMetric($0.value) } : [:])
+    case .proven(let bound) where bound > 0 && Bounds.isMetric(bound): provenBound = bound
     case .spent(_, nil): spending = []
     case .spent(let step, let epsilon?) where metrics.steps ~= step && epsilon >= 0 && Bounds.isMetric(epsilon):
       if spending.count >= 2048 { spending.removeFirst(1024) }

@@ -111,7 +111,7 @@ final class NodeMetrics {
     // Attackers can cause any number of generations.
     case .entered(let generation, _, _): Thinning.keeps(generation)
     case .counted(let step, _): isDue("counted", at: step)
-    case .started, .continued, .ready, .resumed, .sent, .omitted: true
+    case .started, .continued, .ready, .proven, .resumed, .sent, .omitted: true
     }
   }
 

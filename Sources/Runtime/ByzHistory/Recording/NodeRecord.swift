@@ -106,6 +106,9 @@ package final class NodeRecord {
     // This summary belongs to an earlier process.
     if !keepsResult { unlink(directory.summary(of: id)) }
     write(isContinued ? .continued(at: startedAt) : .started(at: startedAt))
+    if id.role == .server, case let bound = topology.varianceToNorm, bound > 0, bound.isFinite {
+      write(.proven(bound: bound))
+    }
   }
 
   /// The CPU time of the thread that measures vectors, in seconds.

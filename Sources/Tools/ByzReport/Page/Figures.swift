@@ -206,7 +206,7 @@ struct Figures {
     let isExact = runs.contains { !$0.noise(1).isEmpty }
     var bound = ""
     if isOne {
-      let limit = first.topology.varianceToNorm
+      let limit = first.varianceToNorm ?? 0
       let ends: [(x: Double, y: Double)] =
         limit.isFinite && limit > 0 ? [0, lines.xs.max() ?? 0].map { (x: $0, y: limit) } : []
       let parts = [("momentums", lines[0].points), ("gradients", first.noise(1)), ("bound", ends)]
