@@ -21,7 +21,36 @@ import Testing
     #expect(report.points.filter { $0.figure == "spread" }.allSatisfy { $0.y == 0 })
     let noise = report.points.filter { $0.figure == "noise" }
     #expect(noise.filter { $0.of == "momentums" }.map { [$0.x, $0.y] } == [8, 16, 24, 32, 40].map { [$0, 0.5] })
-    #expect(noise.filter { $0.of == "bound" }.map(\.x) == [0, 40])
+  }
+
+  @Test func theBoundIsThatOfMostServers() throws {
+    let fixture = try TemporaryRunDirectory.withAttackers()
+    for server in fixture.topology.quorums.serverIDs {
+      let step = MetricsEvent.updated(step: 8, workers: [], selected: [], noise: [0.5])
+      try fixture.write([.started(at: 100), .proven(bound: server.index == 4 ? 9 : 0.125), step], of: server)
+    }
+    #expect(ReportPage([try fixture.history()]).points.filter { $0.of == "bound" }.map(\.y) == [0.125, 0.125])
+  }
+
+  @Test(arguments: [("name: old", 0.7071), ("format: 5", 0.6027), ("format: 6", nil)] as [(String, Double?)])
+  func aRunWithoutABoundHasThatOfItsRelease(text: String, expected: Double?) throws {
+    let yaml = "model: {analytic: quadratic}\nservers: {count: 1}\nworkers: {count: 4, byzantine: 1}"
+    let bound = try EarlierReleases.varianceToNorm(of: Topology(yaml: yaml, file: "old.yaml"), storedAs: text)
+    #expect(bound.map { ($0 * 1e4).rounded() / 1e4 } == expected)
+  }
+
+  @Test(arguments: [false, true]) func aProgramIsQuotedOnlyOnRequest(isRequested: Bool) throws {
+    let fixture = try TemporaryRunDirectory.withAttackers()
+    fixture.directory.record(StatusEvent(.ended, at: 101, error: "cell-of-an-error", outcome: .failed), of: .worker(0))
+    var summary = try fixture.directory.summarize(fixture.topology)
+    summary.reasons = ["worker-0: cell-of-a-reason"]
+    summary.warnings = ["the program of worker-1 and 2 more: cell-of-a-warning"]
+    try JSON.write(summary, to: fixture.directory.summary)
+    let report = ReportPage([try fixture.history()], quotesPrograms: isRequested)
+    let text = report.page + report.pictures.map(\.content).joined()
+    for cell in ["cell-of-an-error", "cell-of-a-reason", "cell-of-a-warning"] {
+      #expect(text.contains(cell) == isRequested, "\(cell)")
+    }
   }
 
   /// Programs may use any names, and a server may invent others.

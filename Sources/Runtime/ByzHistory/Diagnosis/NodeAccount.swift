@@ -193,6 +193,10 @@ package struct NodeAccount: Sendable {
     if self.state == state { change(&periods[periods.count - 1]) } else { enter(state, at: time, change) }
   }
 
+  mutating func omitErrors() {
+    for index in periods.indices where periods[index].error != nil { periods[index].error = RunHistory.omission }
+  }
+
   /// Adds what no event says, since no process was there to write it.
   mutating func complete(with sight: Sight) {
     if let heartbeat, let last = periods.last, heartbeat.time > last.start + Self.signalSeconds {

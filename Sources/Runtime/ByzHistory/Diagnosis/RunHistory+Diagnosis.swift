@@ -7,7 +7,7 @@ import Foundation
 
 /// Reads the events and the heartbeat of a node, also while they are being written.
 package struct AccountReader: Sendable {
-  package private(set) var account: NodeAccount
+  package internal(set) var account: NodeAccount
   private var lines: TailReader
   private var rewinds = 0
   private let directory: RunDirectory

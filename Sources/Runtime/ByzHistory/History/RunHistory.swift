@@ -94,6 +94,25 @@ package struct RunHistory: Sendable {
     return run
   }
 
+  /// Stands for a text of a user's program.
+  static let omission = "[text omitted]"
+
+  /// This history without the errors and warnings of programs, which may quote their data. Call it after `update()`.
+  package func withoutQuotes() -> RunHistory {
+    func omitting(_ sentence: String) -> String { "\(sentence.prefix { $0 != ":" }): \(Self.omission)" }
+    var run = self
+    for node in accountReaders.keys { run.accountReaders[node]?.account.omitErrors() }
+    guard let summary else { return run }
+    // A reason begins with the nodes that give it. Those that have failed are lost.
+    let lost = Set(summary.lost)
+    run.summary?.reasons = summary.reasons.map { reason in
+      reason.contains(":") && lost.contains(String(reason.prefix { !" ,:".contains($0) })) ? omitting(reason) : reason
+    }
+    run.summary?.warnings = summary.warnings.map { $0.hasPrefix("the program of ") ? omitting($0) : $0 }
+    run.summary?.incidents = nil
+    return run
+  }
+
   /// Servers without an attack: the reports of attackers mean nothing.
   package var honestServers: [(id: NodeID, history: NodeHistory)] { honest(topology.quorums.serverIDs) }
 

@@ -18,8 +18,9 @@ extension NodeSummary {
 extension RunDirectory {
   /// Writes both files of a node's summary.
   package func write(_ summary: NodeSummary, of node: NodeID) throws {
+    // A node that has completed the run has a reason if it failed while it served its peers.
     let part = NodeSummary.PrivatePart(
-      startedAt: summary.startedAt, error: summary.outcome == .failed ? summary.reason : nil,
+      startedAt: summary.startedAt, error: [.failed, .completed].contains(summary.outcome) ? summary.reason : nil,
       warnings: summary.warnings, trainingExamples: summary.trainingExamples, ledgerEpsilon: summary.ledgerEpsilon)
     var shareable = summary
     if part.error != nil { shareable.reason = "it failed; the error is in its log, on its own host" }

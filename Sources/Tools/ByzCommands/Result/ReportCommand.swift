@@ -50,9 +50,15 @@ struct ReportCommand: Command {
       valueName: "axis"))
   var panels: [String] = []
 
+  @Flag(help: "Include the errors and warnings of the run's program, which may quote its data. --page always does.")
+  var quoteProgram = false
+
   func perform() throws -> Int32 {
     let drawsSweep = runs.contains(where: SweepHistory.isThere) && [.html, .svg].contains(format)
     try require(panels.isEmpty || drawsSweep, "--panels is only for the figures of a sweep, as html or svg")
+    try require(
+      !quoteProgram || runs.count == 1 && !drawsSweep && [.html, .svg].contains(format),
+      "--quote-program is only for one run, as html or svg")
     if page { return try servePage() }
     try checkOutputName()
     try require(port == nil, "--port is only for --page")
@@ -96,7 +102,8 @@ struct ReportCommand: Command {
       try require(runs.count == 1, "\(directory) is a sweep, which needs its own report; pass it alone")
       return try ReportPage(SweepHistory(in: directory, panels: panels))
     }
-    return try ReportPage(runs.map { try RunHistory(in: RunDirectory(path: RunDirectory.absolute($0))).updated() })
+    let histories = try runs.map { try RunHistory(in: RunDirectory(path: RunDirectory.absolute($0))).updated() }
+    return ReportPage(histories, quotesPrograms: quoteProgram)
   }
 
   private func write(_ report: ReportPage) throws -> [String] {

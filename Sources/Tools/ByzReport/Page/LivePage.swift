@@ -99,7 +99,7 @@ package final class LivePage: Sendable {
   private static func update(_ state: inout State) {
     if let updated = state.updated, updated.duration(to: .now) < refresh { return }
     state.run.update()
-    let fragments = ReportPage([state.run]).fragments
+    let fragments = ReportPage([state.run], quotesPrograms: true).fragments
     state.updated = .now
     if fragments != state.fragments {
       state.fragments = fragments

@@ -17,13 +17,16 @@ import Foundation
 package struct ReportPage {
   package let runs: [RunHistory]
   private let sweep: SweepHistory?
+  /// Whether it shows the errors and warnings of users' programs, which may quote their data.
+  private let quotesPrograms: Bool
 
   /// More curves could not be told apart.
   private static let maxCurves = 8
 
   /// - Parameter runs: at least one run, after its `update()`.
-  package init(_ runs: [RunHistory]) {
-    self.runs = runs.distinctlyNamed
+  package init(_ runs: [RunHistory], quotesPrograms: Bool = false) {
+    self.runs = runs.map { quotesPrograms ? $0 : $0.withoutQuotes() }.distinctlyNamed
+    self.quotesPrograms = quotesPrograms
     sweep = nil
   }
 
@@ -31,6 +34,7 @@ package struct ReportPage {
   package init(_ sweep: SweepHistory) {
     runs = sweep.runs
     self.sweep = sweep
+    quotesPrograms = false
   }
 
   private var title: String { sweep?.title ?? runs.map(\.name).joined(separator: ", ") }
@@ -110,7 +114,8 @@ package struct ReportPage {
     let overview = subject.map(RunOverview.init)
     let first = sweep?.markup ?? overview?.markup(beside: figures.popFirst()) ?? comparison
     let notice: Markup = """
-      <p><strong>This report is private.</strong> It can show results on your own data, and errors that quote them. \
+      <p><strong>This report is private.</strong> It can show results on your own data\
+      \(quotesPrograms ? ", and errors that quote them" : ""). \
       Partners get the archive of <code>\(executableName) collect --pack</code> instead.</p>
       """
     var fragments = isPrivate ? [Fragment(id: "private", content: notice)] : []

@@ -77,7 +77,7 @@ extension WorstCases {
   /// The recommendation, and what is missing from the results.
   var notes: [String] {
     [advice] + notApplicable.map { "not applicable: \($0.name): \($0.reason)" }
-      + failures.map { "failed: \($0)" }
+      + (failures.isEmpty ? [] : ["some runs failed; results.csv says why"])
   }
 }
 
