@@ -20,6 +20,8 @@ package struct ValidationSample: Codable, Equatable, Sendable {
   package var recognised: [Int]?
   /// Nil unless an example can have several labels, for each of which the model has an output.
   package var labels: [Label]?
+  /// True if the loss of some example is negative; otherwise nil.
+  package var signed: Bool?
   /// The standard error of the mean loss; nil if the losses of single examples are unknown.
   package var error: Double?
   /// The number of examples whose loss is infinite or NaN; nil if there are none.
