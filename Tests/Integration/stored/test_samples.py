@@ -34,21 +34,24 @@ def numbers(file):
     return content[8 + int.from_bytes(content[:8], "little") :]
 
 
-def assert_reads_as_before(user, run="run"):
+def assert_reads_as_before(user, run="run", is_collected_anew=False):
     def progress(status):
         return status["state"], status["step"], [(node["id"], node["state"], node["step"]) for node in status["nodes"]]
 
     assert progress(json.loads(user.run(f"status {run} --json"))) == progress(user.json("expected/status.json"))
-    assert_reports_as_before(user, run)
+    assert_reports_as_before(user, run, is_collected_anew)
     user.run(f"export {run} model.safetensors")
     assert numbers(user.home / "model.safetensors") == numbers(user.home / "expected/model.safetensors")
 
 
-def assert_reports_as_before(user, run):
+def assert_reports_as_before(user, run, is_collected_anew=False):
     user.run(f"report {run} --format csv --output curves.csv")
-    # No run stores the proven bound. It is that of the release which draws the chart.
-    stored = {line for line in user.read("expected/curves.csv").splitlines() if not line.startswith("noise,bound,")}
-    assert set(user.read("curves.csv").splitlines()) >= stored
+    stored = set(user.read("expected/curves.csv").splitlines())
+    drawn = set(user.read("curves.csv").splitlines())
+    # The files of nodes do not name their release. Without a recorded bound, they get none instead of a wrong one.
+    if is_collected_anew and not any(line.startswith("noise,bound,") for line in drawn):
+        stored = {line for line in stored if not line.startswith("noise,bound,")}
+    assert drawn >= stored
 
 
 def assert_is_certified_as_before(user, topology):
@@ -116,9 +119,10 @@ def test_an_interrupted_run(open_sample):
 
 def test_nodes_that_were_started_by_hand(open_sample):
     user = open_sample("by_hand")
+    assert_reports_as_before(user, "run")
     shutil.rmtree(user.home / "run")
     user.run("collect job.yaml nodes --trusted --run-directory run")
-    assert_reads_as_before(user)
+    assert_reads_as_before(user, is_collected_anew=True)
     assert_is_certified_as_before(user, "job.yaml")
     user.run_nodes(NODES, "job.yaml --run-directory nodes --resume --set training.steps=12 --set run_id=longer")
     user.run("collect job.yaml nodes --trusted --run-directory longer --set training.steps=12 --set run_id=longer")
