@@ -13,6 +13,8 @@ package struct CustomFunction: Hashable, Sendable {
   package let name: String
   /// Passed to the function by name.
   package private(set) var parameters: [String: Double]
+  /// The names of the given parameters that configure its fault. The function must have none of them.
+  package private(set) var withheld: Set<String> = []
 
   /// The optional arguments of a function, besides the vectors. It receives those that its signature names.
   package struct Facts: Sendable {
@@ -99,6 +101,7 @@ package struct CustomFunction: Hashable, Sendable {
   package func without(_ names: some Collection<String>) -> CustomFunction {
     var function = self
     function.parameters = parameters.filter { !names.contains($0.key) }
+    function.withheld = Set(names)
     return function
   }
 

@@ -36,6 +36,7 @@ package final class CustomFunctions: @unchecked Sendable {  // Safe: everything 
   private struct Request: Encodable {
     let location, name: String
     let parameters: [String: Double]
+    let withheld: Set<String>
     let facts: Facts
     /// The number of vectors in the first argument, and the number of elements of each.
     let count, length: Int
@@ -51,6 +52,7 @@ package final class CustomFunctions: @unchecked Sendable {  // Safe: everything 
       location = Confinement.location(of: function.location)
       name = function.name
       parameters = function.parameters
+      withheld = function.withheld
       self.facts = Facts(facts)
       self.count = count
       self.length = length

@@ -42,6 +42,7 @@ import Testing
       def informed(vectors, model, own, deviations, rate, tensors, receiver):
         assert own is None and receiver is None
         return rate * model + deviations[-1] + tensors["w"][1]
+      def optional(vectors, step=None, rate=1.0): return [step, rate]
       class Sum:
         def __init__(self, f, more=0): self.more = f + more
         def __call__(self, vectors): return vectors.sum(axis=0) + self.more
@@ -55,6 +56,7 @@ import Testing
     #expect(try call("reported", ["factor": 2], in: text) == Vector([14, 13]))
     #expect(try call("all", in: text) == Vector([12, 3]))
     #expect(try call("informed", in: text) == Vector([9, 15]))
+    #expect(try call("optional", ["rate": 3], in: text) == Vector([7, 3]))
     #expect(try call("Sum", in: text) == Vector([13, 13]))
     #expect(try call("Sum", ["more": 4], in: text) == Vector([17, 17]))
     #expect(try call("Late", in: text) == Vector([7, 14]))
@@ -90,12 +92,21 @@ import Testing
     ("lacking", "import nowhere_to_be_found", "lacks the module nowhere_to_be_found"),
     ("asks", "def asks(vectors, workers): pass", "no value for 'workers': all functions can get n, f, seed, step,"),
     ("Early", "class Early:\n  def __init__(self, model): pass", "no value for 'model': a constructor can get n, f,"),
+    ("slow", "def slow(vectors, rate=0.1): pass", "has a default for 'rate', the name of a value of the run"),
+    ("Long", "class Long:\n  def __init__(self, steps=3): pass", "has a default for 'steps'"),
     // Data from peers would reach it.
     ("loads", "from pickle import loads", "only imports 'loads': define a function that calls it"),
   ])
   func errorsAreReported(name: String, text: String, problem: String) throws {
     #expect(try call(name, in: text).elements.allSatisfy(\.isNaN))
     #expect("\(try #require(functions.failure))".contains(problem), "\(String(describing: functions.failure))")
+  }
+
+  @Test func anAttackCannotShareAParameterWithItsFault() throws {
+    try temporary.write("def mixed(honest, batches=2): pass", to: "own.py")
+    let function = try #require(CustomFunction(Specification(name: "python:\(path):mixed")))
+    #expect(functions.problem(with: [function]) == nil)
+    #expect(functions.problem(with: [function.without(["batches"])])?.contains("never gets 'batches'") == true)
   }
 
   @Test func unknownParameter() throws {
