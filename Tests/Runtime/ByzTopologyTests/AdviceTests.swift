@@ -11,6 +11,17 @@ import Testing
       TopologyDraft(yaml: template.yaml(file: "t.yaml"), file: "t.yaml").topology, file: "t.yaml")
   }
 
+  @Test func aDraftSaysThatItNeedsKeys() throws {
+    let text = try TopologyTemplate(hosts: ["a", "b"], workers: 2).yaml(file: "t.yaml")
+    let draft = try TopologyDraft(yaml: text, file: "t.yaml").topology
+    func warns(_ security: Security) -> Bool {
+      TopologyReport(draft.placing([:], security: security), file: "t.yaml").overview
+        .contains("warning: this topology cannot run on its hosts until every node has a key")
+    }
+    #expect(warns(.curve))
+    #expect(!warns(.none))
+  }
+
   @Test(arguments: 2...12) func theChosenServersTolerateWhatTheHostsPermit(hosts: Int) throws {
     let ofFew = [2: "no host may crash or lie", 3: "any one host may crash, and no host may lie"]
     #expect(try report(hosts: hosts).toleranceOfHosts == ofFew[hosts] ?? "any one host may crash or lie")

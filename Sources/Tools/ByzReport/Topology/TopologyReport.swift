@@ -61,9 +61,13 @@ package struct TopologyReport {
       + (topology.training.privacy == nil ? "" : "\n  privacy is not promised for a worker with a fault")
   }
 
+  /// The number of nodes that need a public key, and lack it.
+  private var keyless: Int {
+    topology.security == .curve ? topology.quorums.nodeIDs.count - topology.publicKeys.count : 0
+  }
+
   private var digestAlone: String {
     guard topology.isDescribed else { return "digest: not known: \(Self.howToDescribe(topology, at: path))" }
-    let keyless = topology.security == .curve ? topology.quorums.nodeIDs.count - topology.publicKeys.count : 0
     guard keyless == 0 else {
       return
         "digest: not known: \(keyless == 1 ? "a node lacks" : "\(keyless) nodes lack") a public key, which each site "
@@ -368,8 +372,12 @@ package struct TopologyReport {
   }
 
   private var warnings: String? {
+    let draft =
+      "this topology cannot run on its hosts until every node has a key; if all hosts are yours, use "
+      + "\(executableName) keys, and otherwise \(executableName) propose"
     let warnings =
-      [topology.programProblem, topology.equalWorkCaveat].compactMap(\.self) + topology.warnings
+      [keyless > 0 ? draft : nil, topology.programProblem, topology.equalWorkCaveat].compactMap(\.self)
+      + topology.warnings
       + topology.toleranceWarnings
     return warnings.isEmpty ? nil : warnings.map { "warning: \($0)" }.joined(separator: "\n")
   }
