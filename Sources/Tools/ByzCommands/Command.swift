@@ -5,6 +5,7 @@ import ByzPythonBridge
 import ByzRunStore
 import ByzSystem
 import ByzText
+import ByzTopology
 import Foundation
 
 package protocol Command: ParsableCommand {
@@ -51,7 +52,9 @@ extension ParsableCommand {
     // Read before any child process starts.
     _ = ResultFile.path
     do {
-      try checkHashLibrary()
+      try check(ChunkHasher.variable, among: ChunkHasher.available.map(\.rawValue))
+      try check(LaunchSettings.reproducibleVariable, among: ["1", "0"])
+      try check("BYZSGD_INSTRUCTIONS", among: ["portable"])
       var command = try parseAsRoot(Array(programArguments.dropFirst()))
       try command.run()
     } catch {
@@ -61,10 +64,10 @@ extension ParsableCommand {
     }
   }
 
-  private static func checkHashLibrary() throws {
-    let name = ProcessInfo.processInfo.environment[ChunkHasher.variable, default: ""]
-    if name.isEmpty || name == ChunkHasher.current.rawValue { return }
-    let known = ChunkHasher.available.map(\.rawValue).joined(separator: " or ")
-    throw ValidationError("\(ChunkHasher.variable) is '\(name.shown())'; with this build and CPU, it must be \(known)")
+  /// Refuses a value of the environment variable `name` that its reader would ignore.
+  private static func check(_ name: String, among known: @autoclosure () -> [String]) throws {
+    let value = ProcessInfo.processInfo.environment[name, default: ""]
+    if value.isEmpty || known().contains(value) { return }
+    throw ValidationError("\(name) is '\(value.shown())'; here it must be \(known().joined(separator: " or "))")
   }
 }

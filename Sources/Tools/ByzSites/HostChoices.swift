@@ -12,6 +12,9 @@ package struct HostChoices: Codable, Equatable {
   package enum Field: String, Codable, CaseIterable {
     case data, bind, proxy, address, processes
     case stepLimit = "step-limit-ms"
+
+    /// The role of the nodes that have this field; nil for both.
+    var role: Role? { self == .bind ? .server : self == .processes ? .worker : nil }
   }
 
   private struct Choice: Codable, Equatable {
@@ -47,6 +50,9 @@ package struct HostChoices: Codable, Equatable {
       throw Failure(
         description: "--\(field.rawValue) must be \(field == .address ? "" : "a value, or ")NODE=VALUE with one of "
           + permitted.map(\.description).joined(separator: ", "))
+    }
+    if let role = field.role, text != "none", !(node.map { [$0] } ?? permitted).contains(where: { $0.role == role }) {
+      throw Failure(description: "--\(field.rawValue) is only for a \(role.rawValue) of this host")
     }
     guard text == "none" || Int(text) != nil || ![.processes, .stepLimit].contains(field) else {
       throw Failure(description: "--\(field.rawValue) must be a whole number or none, not '\(text.shown())'")

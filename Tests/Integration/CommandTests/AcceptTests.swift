@@ -100,6 +100,7 @@ import Testing
     let mistakes = [
       (["--processes", "2"], "only a program that calls byzsgd.join"), (["--data", "dtaa"], "there is no directory"),
       (["--ledger", "unknown"], "there is no ledger"), (["--allow-path", "keys"], "the program must not read"),
+      (["--bind", "tcp://127.0.0.1:7001"], "--bind is only for a server of this host"),
     ]
     for (options, error) in mistakes { try expectRefusal(error) { try sites.accept("first", at: "beta", options) } }
   }

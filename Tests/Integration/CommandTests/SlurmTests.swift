@@ -159,11 +159,11 @@ import Testing
     let good = try launch(
       inAllocation: false, "--script", "--hosts", "2", "--set", "training={steps: 3}", "--fault", "worker-1=none",
       "--metrics", "0.0.0.0:9000", "--page", "--tensorboard", "/boards", "--json", "--slurm", "-p gpu -t 5", "--port",
-      "9")
+      "9", "--no-sandbox")
     let lines = good.output.split(separator: "\n", omittingEmptySubsequences: false)
     #expect(lines.prefix(3) == ["#!/bin/sh", "#SBATCH --requeue", "#SBATCH --open-mode=append"], "\(good.errors)")
     let words = [
-      "launch \(quadratic) --over slurm --set 'training={steps: 3}' --fault worker-1=none",
+      "launch \(quadratic) --over slurm --set 'training={steps: 3}' --fault worker-1=none --no-sandbox",
       "--slurm '-p gpu -t 5' --port 9 --metrics 0.0.0.0:9000 --page --tensorboard /boards --json",
     ]
     #expect(lines[3...5] == ["#SBATCH --job-name=quadratic", "#SBATCH --nodes=2", "#SBATCH -p gpu -t 5"])

@@ -71,4 +71,9 @@ import Testing
     #expect(mistyped.status == 64)
     #expect(mistyped.errors.contains("BYZSGD_HASH_LIBRARY is 'ssl'"))
   }
+
+  @Test(arguments: ["BYZSGD_REPRODUCIBLE", "BYZSGD_INSTRUCTIONS"]) func anUnknownValueIsRefused(name: String) throws {
+    let result = try Running(["\(name)=yes", Program.path, "--version"], program: "/usr/bin/env").wait()
+    #expect(result.errors.contains("\(name) is 'yes'"))
+  }
 }

@@ -115,6 +115,15 @@ import Testing
     #expect(refusal { $0.dataPath = "" } == "--data must be a path, not ''")
   }
 
+  @Test func eachHostGetsANode() {
+    var template = TopologyTemplate(hosts: ["a/one", "b/two", "c/three"], servers: 1, workers: 2)
+    #expect(refusal(template)?.hasPrefix("--host c/three would get no node") == true)
+    template.workers = 3
+    #expect(refusal(template) == nil)
+    template.serverHosts = ["b/gate"]
+    #expect(refusal(template)?.hasSuffix("that has a server") == true)
+  }
+
   /// The file can be read for any numbers, hosts and paths, with and without keys.
   @Test(arguments: 0..<200) func drawnTopologies(seed: UInt64) throws {
     var generator = SeededGenerator(seed: seed)
@@ -122,7 +131,7 @@ import Testing
     let hosts = known.shuffled(using: &generator).prefix(Int.random(in: 1...8, using: &generator))
     var template = TopologyTemplate(
       hosts: Array(hosts), servers: Int.random(in: 1...20, using: &generator),
-      workers: Int.random(in: 1...40, using: &generator))
+      workers: Int.random(in: hosts.count...40, using: &generator))
     template.dataPath = ["/d", "../x: y #", "a\"b\\c", "é", "~", "*a", "- b"].randomElement(using: &generator)!
     template.name = ["mnist", "null", "5", "a.b-c"].randomElement(using: &generator)!
     let topology = try read(template)

@@ -124,7 +124,7 @@ private let poisoning: [Parameter] = [
 
 private func unusedWithoutSearch(_ values: [String: Double], of fault: String) -> String? {
   guard values["search"] == 0 else { return nil }
-  return (["neurotoxin", "disguise"] + observationParameters.map(\.name)).first { values[$0] != nil }
+  return (["neurotoxin", "disguise", "rounding"] + observationParameters.map(\.name)).first { values[$0] != nil }
     .map { "'\($0)' of '\(fault)' has no effect with search=0; remove one of them" }
 }
 

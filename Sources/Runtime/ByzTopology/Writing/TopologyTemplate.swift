@@ -78,11 +78,10 @@ package struct TopologyTemplate: Sendable {
     let own = try hosts.map { host throws(TopologyError) in try TemplateHost(host) }
     let separate = try serverHosts.map { host throws(TopologyError) in try TemplateHost(host, option: "--server-at") }
     for (text, host) in zip(serverHosts, separate) {
-      if own.contains(where: { $0.siteName == host.site }), separate.count(where: { $0.site == host.site }) == 1 {
-        continue
-      }
+      let hasServer = own.prefix(servers).contains { $0.siteName == host.site }
+      if hasServer, separate.count(where: { $0.site == host.site }) == 1 { continue }
       throw TopologyError(problems: [
-        "--server-at \(text.shown()): must be SITE/HOST, once for a site that --host names"
+        "--server-at \(text.shown()): must be SITE/HOST, once for a site that --host names, and that has a server"
       ])
     }
     let text = text(for: own, serversAt: separate)
@@ -120,6 +119,9 @@ extension TopologyTemplate {
     }
     if !usesServices, workerHosts.count != workers {
       return "--workers-of gives the hosts \(workerHosts.count) workers, but --workers is \(workers)"
+    }
+    if let idle = Set(hosts.indices.dropFirst(servers)).subtracting(workerHosts).min() {
+      return "--host \(hosts[idle].shown()) would get no node; raise --servers or --workers, or omit it"
     }
     if !(1...65_535).contains(port) || port + servers - 1 > 65_535 {
       return "--port \(port): the \(servers) servers listen at ports from there on, which must be from 1 to 65535"

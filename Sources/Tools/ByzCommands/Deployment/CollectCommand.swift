@@ -93,7 +93,8 @@ struct CollectCommand: Command {
 
   private func archive(_ run: String, to file: String) throws -> Int32 {
     let collects = !directories.isEmpty || kubernetes || trusted || destination.runDirectory != nil || terminal.json
-    try require(!collects, "--pack takes one run directory and no other option")
+    let changes = options.overrides.fields.assignments + options.overrides.faults
+    try require(!collects && changes.isEmpty && namespace == nil, "--pack takes one run directory and no other option")
     try require([".tar", ".tar.gz"].contains(where: file.hasSuffix), "\(file): must end in .tar or .tar.gz")
     let directory = RunDirectory(path: RunDirectory.absolute(run))
     let files = directory.shareableFiles

@@ -74,6 +74,7 @@ struct NodeCommand: Command {
   func perform() throws -> Int32 {
     launcher.endWithParent()
     try options.overrides.fields.checkForRealRun()
+    try require(!resume || runDirectory != nil, "--resume needs --run-directory, since the default is a new directory")
     var start = NodeStart(id, in: options.topology, code: code.choice)
     start.assignments = options.overrides.fields.assignments + arguments.assignments
     start.faults = options.overrides.faults

@@ -11,8 +11,12 @@ package struct FieldOverrides: ParsableArguments {
   package init() {}
 
   package func checkForRealRun() throws {
-    let idle = assignments.first { $0.hasPrefix("simulation.") || $0.hasPrefix("simulation=") }
-    try require(
-      idle == nil, "--set \(idle ?? ""): this is for simulated runs; use \(executableName) simulate, or omit it")
+    try refuse("simulation", because: "this is for simulated runs; use \(executableName) simulate, or omit it")
+  }
+
+  /// - Throws: `UsageFailure` if an assignment sets `field` or a part of it.
+  func refuse(_ field: String, because reason: String) throws {
+    let idle = assignments.first { $0.hasPrefix("\(field).") || $0.hasPrefix("\(field)=") }
+    try require(idle == nil, "--set \(idle ?? ""): \(reason)")
   }
 }

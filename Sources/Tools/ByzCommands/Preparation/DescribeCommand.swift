@@ -36,6 +36,7 @@ struct DescribeCommand: Command {
     let running = try checkingUsage {
       let assignments = fields.assignments + arguments.assignments
       let read = try TopologyDraft(yaml: draft.text, file: topology, overriding: assignments).topology
+      try consent.checkNeed(in: [read], from: topology)
       return try consent.permit(read, from: topology)
     }
     let nodes = running.quorums.nodeIDs

@@ -73,6 +73,7 @@ struct TryCommand: Command {
       !["yaml", "yml", "proposal"].contains(program.fileExtension),
       "\(program): try takes only a model; \(executableName) simulate runs a topology, and \(executableName) accept "
         + "tries a proposal")
+    if testData != nil { try fields.refuse("data.path", because: "--test-data sets this field; omit one of them") }
     // If the program misses a file, its error then names the options of this command.
     setenv("BYZSGD_TRY", "1", 1)
     if data != nil || testData != nil { ProgramInputs.startListing() }

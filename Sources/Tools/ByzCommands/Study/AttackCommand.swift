@@ -108,13 +108,19 @@ struct AttackCommand: Command {
     try require(directory?.isEmpty != true, "--directory is empty; name a directory")
     try require((0...1).contains(minAccuracy ?? 0), "--min-accuracy must be from 0 to 1")
     try require(maxLoss?.isFinite != false, "--max-loss must be a finite number")
+    let fault = fields.assignments.first { $0.hasPrefix("faults") && !["faults=null", "faults={}"].contains($0) }
+    try require(fault == nil, "--set \(fault ?? ""): the tried attacks replace all faults; choose them with --attacks")
     try require(minAccuracy == nil || maxLoss == nil, "--min-accuracy cannot be combined with --max-loss")
   }
 
   /// The possible runs, and the described topology without faults. Starts a Python program once.
   private func read() throws -> (AttackPlan, Topology) {
     let rules = Self.items(of: rules)
-    let defences = try Defence.all(of: rules, with: settings.map(Self.comparedField))
+    let compared = try settings.map(Self.comparedField)
+    let defences = try Defence.all(of: rules, with: compared)
+    for name in compared.map(\.name) + (rules.isEmpty ? [] : ["training.aggregation"]) {
+      try fields.refuse(name, because: "the compared values of \(name) replace this; add it to them, or omit it")
+    }
     let chosen = try chosenAttacks()
     var consent = try code.choice().consent(beside: topology, assignments: fields.assignments)
     for rule in rules { consent = consent.adding(optionsOf: topology, assignments: ["training.aggregation=\(rule)"]) }

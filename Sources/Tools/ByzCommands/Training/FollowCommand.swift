@@ -53,6 +53,8 @@ struct FollowCommand: Command {
     try require(
       reach.ssh == nil || record.shell == .ssh,
       "--ssh: this run was launched over \(record.shell.rawValue)")
+    try require(reach.srun == nil || record.shell == .slurm, "--srun: this run was launched over ssh")
+    try require(reach.slurm == nil, "--slurm: follow requests no allocation; omit the option")
     let display = Display(isQuiet: terminal.quiet)
     let options = try reach.settings.completed(for: record)
     func nodeGroup(_ record: LaunchRecord) throws -> RemoteNodes {

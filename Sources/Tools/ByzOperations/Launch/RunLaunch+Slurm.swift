@@ -76,6 +76,7 @@ extension RunLaunch {
     for assignment in options.assignments { arguments += ["--set", assignment] }
     for fault in options.faults { arguments += ["--fault", fault] }
     for file in options.code.files { arguments += ["--code", RunDirectory.absolute(file)] }
+    arguments += options.code.sandbox.arguments
     let reach = options.hosts.reach
     let port = options.hosts.port.map(String.init)
     for case (let name, let value?) in [
