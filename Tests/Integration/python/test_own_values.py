@@ -26,15 +26,15 @@ def weighted(before_join=1.0, after_join=None, persistent=True):
     return program
 
 
-@pytest.mark.parametrize("program", [weighted(before_join=9.0), weighted(after_join=9.0)])
-def test_class_weights_are_not_replaced(program):
-    with Node(program) as node, pytest.raises(Failed, match="own values in the buffers weights"):
+@pytest.mark.parametrize("options", [{"before_join": 9.0}, {"after_join": 9.0}])
+def test_class_weights_are_not_replaced(options):
+    with Node(weighted(**options)) as node, pytest.raises(Failed, match="own values in the buffers weights"):
         node.gradient(np.ones(node.length))
 
 
-@pytest.mark.parametrize("program", [weighted(), weighted(before_join=9.0, persistent=False)])
-def test_common_and_unsent_class_weights_are_accepted(program):
-    with Node(program) as node:
+@pytest.mark.parametrize("options", [{}, {"before_join": 9.0, "persistent": False}])
+def test_common_and_unsent_class_weights_are_accepted(options):
+    with Node(weighted(**options)) as node:
         node.gradient(np.ones(node.length))
 
 
@@ -70,7 +70,8 @@ def test_local_layers_start_anew_only_without_any_state(tmp_path):
 
 def test_local_layers_survive_a_rollback_behind_all_states(tmp_path):
     printed_at([5, 6], with_head(), tmp_path)
-    assert "bias 1" in printed_at([2], with_head(), tmp_path)
+    # The last state has a step with which the script has caught up, and step 5.
+    assert "bias 2" in printed_at([2], with_head(), tmp_path)
 
 
 def test_a_framework_ends_with_the_global_model():

@@ -96,7 +96,8 @@ package struct ModelEvaluator {
     // The previous worker's process has its local layers.
     if worker != workers.first { topology.model.release() }
     var state: String?
-    if topology.model.hasProcess, let directory {
+    // A new directory would hide from a resumed worker that its local layers are lost.
+    if topology.model.hasProcess, let directory, !topology.hasLocalLayers || directory.hasSavedState(of: worker) {
       try directory.makeDirectory(of: worker)
       state = try directory.makeProgramState(of: worker, isKept: true)
     }
