@@ -95,10 +95,10 @@ def test_a_changed_header_is_refused(change, tmp_path):
     assert verdict(model, digest).startswith("not certified: ")
 
 
-@pytest.mark.parametrize("spell", [lambda text: f" {text}".encode(), lambda text: text.encode("utf-16-le")])
-def test_a_header_has_one_spelling(spell, tmp_path):
+@pytest.mark.parametrize("start, encoding", [(" ", "utf-8"), ("", "utf-16-le")])
+def test_a_header_has_one_spelling(start, encoding, tmp_path):
     model, digest = sample("launched", tmp_path)
-    rewrite(model, lambda tensor, metadata: None, spell)
+    rewrite(model, lambda tensor, metadata: None, lambda text: (start + text).encode(encoding))
     assert verdict(model, digest).startswith("not certified: ")
 
 
