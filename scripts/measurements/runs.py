@@ -57,7 +57,14 @@ def work():
 
 
 def fields(*assignments):
-    return [f"--set={assignment}" for assignment in assignments]
+    """The options for `assignments`, in which a mapping stands for a whole section."""
+    options = []
+    for assignment in assignments:
+        field, _, value = assignment.partition("=")
+        if "." not in field and value.startswith("{"):
+            options.append(f"--set={field}=null")
+        options.append(f"--set={assignment}")
+    return options
 
 
 def dirichlet(alpha):

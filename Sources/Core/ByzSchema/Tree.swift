@@ -58,9 +58,13 @@ package struct Tree: Sendable {
 
 extension Tree {
   /// Whether there is a value other than null at `path`.
-  package func holds(_ path: ArraySlice<String>) -> Bool {
-    guard let key = path.first else { return !isNull }
-    return entries?.contains { $0.key == key && $0.value.holds(path.dropFirst()) } ?? false
+  package func holds(_ path: ArraySlice<String>) -> Bool { value(at: path) != nil }
+
+  /// The value at `path`, which has indices for the items of lists; nil if it is missing or null.
+  package func value(at path: ArraySlice<String>) -> Tree? {
+    guard let key = path.first else { return isNull ? nil : self }
+    let item = items?.enumerated().first { $0.offset == Int(key) }?.element
+    return (item ?? entries?.first { $0.key == key }?.value)?.value(at: path.dropFirst())
   }
 
   /// Sets the value at `path`, and adds missing mappings on the way.

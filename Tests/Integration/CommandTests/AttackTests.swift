@@ -182,7 +182,8 @@ import Testing
   @Test func theWorstSiteIsFoundAndNamed() throws {
     let result = try Running([
       "attack", "\(Repository.root)/topologies/mnist.yaml", "--directory", directory, "--attacks", "label-flip",
-      "--rules", "fedavg", "--seeds", "1", "--no-delays", "--set", "training.steps=20", "--set", "servers={count: 1}",
+      "--rules", "fedavg", "--seeds", "1", "--no-delays", "--set", "training.steps=20",
+      "--set", "servers={count: 1, byzantine: 0}",
       "--set", "workers={count: 4, byzantine: 1}", "--set", "data.partition=sizes:exponent=2",
     ]).wait()
     #expect(result.status == 0, "\(result.errors)")

@@ -29,7 +29,8 @@ import Testing
   @Test func digitsWithAProgramKilled() throws {
     let run = try Running([
       "launch", "\(digits)/digits.yaml", "--set", "training.steps=100", "--set", "training.evaluate_every=100",
-      "--set", "workers={count: 4, byzantine: 1}", "--set", "faults={server-4: reversed, worker-3: little-is-enough}",
+      "--set", "workers={count: 4, byzantine: 1}", "--set", "faults={}",
+      "--set", "faults={server-4: reversed, worker-3: little-is-enough}",
       // Long enough to wait for the worker whose program restarts, even on a busy host.
       "--set", "quorum.linger_ms=60000",
       // Workers compare initial models only in the first step, so it waits for nodes that start late.

@@ -70,7 +70,8 @@ import Testing
 
   @Test func aWorkerCanDeclareLessWork() throws {
     let run = try Run(
-      "workers={nodes: [{id: worker-0}, {id: worker-1, work: 0.125}]}", "simulation.worker_gradient_ms={worker-1: 800}")
+      "workers={byzantine: 0, nodes: [{id: worker-0}, {id: worker-1, work: 0.125}]}",
+      "simulation.worker_gradient_ms={worker-1: 800}")
     #expect(run.seconds < 13)
   }
 

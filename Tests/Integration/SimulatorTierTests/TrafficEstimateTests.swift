@@ -12,7 +12,8 @@ import Testing
   @Test(arguments: [
     [], ["training.steps=200"], ["model.dimension=1000000", "training.steps=10"], ["servers.count=5"],
     ["servers.count=8"], ["servers={count: 7, byzantine: 2}"], ["servers={count: 8, byzantine: 2}"],
-    ["servers={count: 11, byzantine: 2}"], ["workers.count=20"], ["servers={count: 3}"], ["servers={count: 1}"],
+    ["servers={count: 11, byzantine: 2}"], ["workers.count=20"], ["servers={count: 3, byzantine: 0}"],
+    ["servers={count: 1, byzantine: 0}"],
     ["protocol=paper", "servers.count=5"], ["protocol=synchronous", "training.steps=200"],
   ])
   func isWithinAFifthOfARun(fields: [String]) throws {

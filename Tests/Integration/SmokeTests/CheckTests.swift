@@ -18,7 +18,7 @@ import Testing
   @Test(arguments: [
     (["training.aggregation={rule: average, before: [{clip: 1e30}]}"], "0 of 7 may lie, since nothing is proven"),
     (["training.precision=null"], "guarded-mda, of updates that are rounded to int8 in large tensors"),
-    (["faults=null", "servers={count: 1}"], "2 of 7 may lie; 0 may crash"),
+    (["faults=null", "servers={count: 1, byzantine: 0}"], "2 of 7 may lie; 0 may crash"),
     (["model={python: digits.py}", "data=null"], "these nodes have one: server-4"),
   ]) func theOverviewHasItsCaveats(assignments: [String], caveat: String) throws {
     let result = try Running(["check", mnist] + assignments.flatMap { ["--set", $0] }).wait()

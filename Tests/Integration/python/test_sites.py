@@ -504,7 +504,7 @@ def test_loose_files_are_sandboxed_also_if_a_command_ignores_their_hosts(loose):
     loose.write_program("os.environ['BYZSGD_IN_SANDBOX']")
     loose("simulate topology.yaml --run-directory run --set security=none")
     loose("export run model.safetensors")
-    loose('simulate topology.yaml --set servers={"count":1} --set workers={"count":1}')
+    loose('simulate topology.yaml --set servers={"count":1,"byzantine":0} --set workers={"count":1,"byzantine":0}')
     loose("try program/model.py --data data --set training.steps=2")
     loose("evaluate model.safetensors program/model.py --data data")
 

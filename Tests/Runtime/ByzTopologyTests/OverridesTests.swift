@@ -14,7 +14,7 @@ import Testing
         "training.gradient_clip=null", "training.momentum.form=classical", "servers.count=8", "quorum.linger_ms=5",
       ])
     #expect(topology.training.steps == 200)
-    #expect(topology.training.learningRate == LearningRate(initial: 0.1))
+    #expect(topology.training.learningRate == LearningRate(initial: 0.1, decaySteps: 300))
     #expect(topology.faults == [:])
     #expect(topology.name == "other")
     #expect(topology.seed == 9)
@@ -72,7 +72,51 @@ import Testing
     let topology = try Examples.read(Examples.documented, set: set)
     #expect(topology.training.steps == 2)
     #expect(topology.training.batch == 4)
-    #expect(topology.training.gradientClip == nil)
+  }
+
+  @Test(arguments: [
+    ("training={steps: 4}", "training.steps=4"), ("training={momentum: {at: server}}", "training.momentum.at=server"),
+    ("workers={count: 9}", "workers.count=9"), ("faults={worker-5: zero}", "faults.worker-5=zero"),
+    ("training={gradient_clip: null}", "training.gradient_clip=null"),
+    ("training.aggregation={before: [nnm]}", "training.aggregation={rule: mda, before: [nnm]}"),
+  ]) func aMappingChangesOnlyTheKeysThatItNames(mapping: String, single: String) throws {
+    let merged = try Examples.read(Examples.documented, set: [mapping])
+    #expect(try merged == Examples.read(Examples.documented, set: [single]))
+    #expect(merged.training.weightDecay == 1e-4)
+  }
+
+  @Test func aMappingKeepsAShortFormAndAnAssumedField() throws {
+    let set = ["training.momentum={at: server}"]
+    let expected = Momentum(coefficient: 0.25, form: .dampened, at: .server)
+    #expect(
+      try Examples.read(Examples.smallest + "\ntraining: {momentum: 0.25}", set: set).training.momentum == expected)
+    let assumed = try Topology(
+      yaml: Examples.smallest, file: "t.yaml", overriding: set, assuming: ["training.momentum={coefficient: 0.25}"])
+    #expect(assumed.training.momentum == expected)
+  }
+
+  @Test func onlyAnotherModelOrRuleDropsTheOtherKeys() throws {
+    func read(_ set: String...) throws -> Topology { try Examples.read(Examples.analytic, set: set) }
+    #expect(try read("model.noise=3", "model={analytic: quadratic}") == read("model.noise=3"))
+    #expect(try read("model.noise=3", "model={analytic: logistic}") == read("model.analytic=logistic"))
+    let clipping = "training.aggregation={centered-clipping: {radius: 2}}"
+    #expect(try read("training.aggregation={rule: median, before: [nnm]}", clipping) == read(clipping))
+  }
+
+  @Test func aCountReplacesAListOfNodes() throws {
+    let counted = try Examples.read(Examples.listed, set: ["servers={count: 4}"])
+    #expect(counted.quorums.servers == Group(count: 4, byzantine: 0))
+  }
+
+  @Test func anOptionForAMomentumThatIsOffIsRefused() {
+    let text = Examples.smallest + "\ntraining: {momentum: {at: none}}"
+    #expect(Examples.problems(text, set: ["training.momentum={coefficient: 0.5}"]).joined().contains("is none"))
+  }
+
+  @Test func aGridCannotDropPrivacyWithItsSection() throws {
+    var tree = try Topology.tree(in: "training: {privacy: {clip: 1, epsilon: 1}}", of: "t.yaml")
+    let section = try Topology.tree(in: "steps: 5", of: "grid.yaml")
+    #expect(throws: (any Error).self) { try Assignment(path: ["training"], value: section).apply(to: &tree) }
   }
 
   @Test func itemsOfLists() throws {
@@ -104,6 +148,7 @@ import Testing
       ("a.a.a.a.a.a.a.a.a=5", "expected FIELD=VALUE, as in --set training.steps=200"),
       ("training={steps: 1", "not valid YAML: while parsing a flow mapping, did not find expected ',' or '}'"),
       ("name=a\u{1}", "the character U+0001 is not permitted"),
+      ("training={}", "this names no field; to get the defaults of the whole section, write null"),
       ("data.path=", "the value is missing; to get the default, write null"),
       ("data.path=null", "data.path: missing; give the directory of the data set"),
       ("training.steps=&a 5", "anchors and aliases ('&name', '*name') are not permitted"),

@@ -120,6 +120,10 @@ extension Momentum {
     momentum.beta2 = section["beta_2"].number(in: .belowOne) ?? momentum.beta2
     momentum.tau = section["tau"].number(in: taus) ?? momentum.tau
     momentum.check(section)
+    let isChanged = [section["coefficient"], section["form"]].contains { $0.value != nil && $0.origin.isOption }
+    if location == nil, isChanged, !section["at"].origin.isOption {
+      section["at"].report("is none, so the option would have no effect; also set this to worker or server")
+    }
     return location == nil ? nil : momentum
   }
 

@@ -8,7 +8,8 @@ extension Grid {
       [
         "name": .anyText.described("Name of the sweep's directory. Default: the file's name."),
         "topology": .anyText.described("File of the topology, relative to the grid."),
-        "set": settings.described("Fields to set in all runs, such as `{training.steps: 100}`."),
+        "set": settings.described(
+          "Fields to set in all runs, such as `{training.steps: 100}`. In a grid, a value replaces its whole field."),
         "axes": axes.described(
           "What varies: a field, or several separated by commas, with a list of values; or a name with a mapping "
             + "from labels to the fields that each sets. Results are averaged over the axis `seed`."),

@@ -5,10 +5,18 @@ import ByzSchema
 struct Assignment: Sendable {
   let path: [String]
   let value: Tree
+  /// Whether a mapping changes only the keys that it names, as in `--set`. In a grid's file, it is the whole value.
+  var merges = false
 }
 
 extension Assignment {
   private static let maxPathDepth = 8
+
+  /// The fields whose value can be short for a mapping with one key, and that key.
+  private static let shortForms = [
+    "training.momentum": "coefficient", "training.learning_rate": "initial",
+    "training.server_learning_rate": "initial", "training.aggregation": "rule",
+  ]
 
   /// Parses an argument of `--set`, `FIELD=VALUE`. The value is YAML. Errors name `source` as its origin.
   init(option assignment: String, from source: String = "--set") throws(TopologyError) {
@@ -20,7 +28,11 @@ extension Assignment {
     // A variable of the shell may have been unset.
     if parts[1].isEmpty { throw origin.error("the value is missing; to get the default, write null") }
     let nothing = Tree(content: .scalar("", isPlain: true), origin: origin)
-    self.init(path: path, value: try Tree.parse(String(parts[1]), origin: { _ in origin }) ?? nothing)
+    let value = try Tree.parse(String(parts[1]), origin: { _ in origin }) ?? nothing
+    if value.entries?.isEmpty == true, path.count == 1, !["faults", "simulation"].contains(path[0]) {
+      throw origin.error("this names no field; to get the defaults of the whole section, write null")
+    }
+    self.init(path: path, value: value, merges: true)
   }
 
   /// Splits `text` at dots; nil if it is no valid path.
@@ -29,7 +41,50 @@ extension Assignment {
     return path.contains("") || path.count > maxPathDepth ? nil : path
   }
 
-  func apply(to tree: inout Tree) throws(TopologyError) { try tree.set(path[...], to: value) }
+  /// The paths of the innermost fields that this assignment names.
+  var namedPaths: [[String]] { parts.isEmpty ? [path] : parts.flatMap(\.namedPaths) }
+
+  /// An assignment for each key of a mapping.
+  private var parts: [Assignment] {
+    (value.entries ?? []).map { Assignment(path: path + [$0.key], value: $0.value, merges: merges) }
+  }
+
+  func apply(to tree: inout Tree) throws(TopologyError) {
+    let old = tree.value(at: path[...])
+    guard merges, !parts.isEmpty, let old = old.map(longForm), old.entries != nil, !namesOtherThing(than: old) else {
+      if path == ["training"], !merges, old?.holds(["privacy"]) == true,
+        !parts.contains(where: { $0.path[1] == "privacy" })
+      {
+        throw value.origin.error(
+          "this would replace the whole section training, with its privacy; set single fields, such as training.steps")
+      }
+      return try tree.set(path[...], to: value)
+    }
+    if tree.value(at: path[...])?.entries == nil { try tree.set(path[...], to: old) }
+    // These two keys are alternative ways to give the members.
+    for (key, other) in [("count", "nodes"), ("nodes", "count")] where value.holds([key]) && old.holds([other]) {
+      try tree.set((path + [other])[...], to: Tree(content: .scalar("", isPlain: true), origin: value.origin))
+    }
+    for part in parts { try part.apply(to: &tree) }
+  }
+
+  private func longForm(of old: Tree) -> Tree {
+    guard old.text != nil, let key = Self.shortForms[path.joined(separator: ".")] else { return old }
+    return Tree(content: .mapping([Tree.Entry(key: key, origin: old.origin, value: old)]), origin: old.origin)
+  }
+
+  /// Whether the mapping names a model, a rule, a partition or a fault to which the keys of `old` do not belong.
+  private func namesOtherThing(than old: Tree) -> Bool {
+    switch path.joined(separator: ".") {
+    case "model":
+      Workloads.identifyingKeys.contains {
+        value.holds([$0]) && value.value(at: [$0])?.text != old.value(at: [$0])?.text
+      }
+    case "training.aggregation": !old.holds(["rule"]) || !(value.holds(["rule"]) || value.holds(["before"]))
+    case "data.partition": true
+    default: path.count == 2 && path[0] == "faults"
+    }
+  }
 
   /// Whether this assignment overwrites `earlier` completely.
   func replaces(_ earlier: Assignment) -> Bool {

@@ -12,7 +12,7 @@ extension Topology {
   ///   - path: the file or pipe that it comes from, for relative paths, the default name and error messages.
   ///   - assignments: arguments of `--set`, such as `training.steps=200`, applied in order. A field is the keys from
   ///     the root joined by dots, with indices for the items of lists. The value is YAML, and `null` removes a field.
-  ///     Paths in values are relative to the file.
+  ///     A mapping changes only the keys that it names. Paths in values are relative to the file.
   ///   - faults: arguments of `--fault`, such as `worker-3=little-is-enough`, applied after all assignments.
   ///   - defaults: assignments to fields that are not set otherwise, and that `assignments` do not remove.
   ///   - isDraft: whether nodes may still lack their keys. The result then has `security: none`.
@@ -23,11 +23,19 @@ extension Topology {
     var tree = try Topology.tree(in: text, of: path)
     let problems = Problems()
     var assigned: [[String]] = []
+    func assume(_ assignments: [String]) throws(TopologyError) {
+      for assignment in assignments {
+        let assumed = try Assignment(option: assignment, from: "the run's field")
+        if !tree.holds(assumed.path[...]), !assigned.contains(assumed.path) { try assumed.apply(to: &tree) }
+      }
+    }
+    // A mapping among the assignments may change a part of an assumed field.
+    try assume(defaults)
     for option in assignments {
       do {
         let assignment = try Assignment(option: option)
         try assignment.apply(to: &tree)
-        assigned.append(assignment.path)
+        assigned += assignment.namedPaths
       } catch {
         problems.add(error)
       }
@@ -37,12 +45,6 @@ extension Topology {
       do { faultOptions.append(try Tree.Entry(fault: fault)) } catch { problems.add(error) }
     }
     try problems.throwIfAny()
-    func assume(_ assignments: [String]) throws(TopologyError) {
-      for assignment in assignments {
-        let assumed = try Assignment(option: assignment, from: "the run's field")
-        if !tree.holds(assumed.path[...]), !assigned.contains(assumed.path) { try assumed.apply(to: &tree) }
-      }
-    }
     try assume(defaults)
     if tree.storedFormat != nil { try assume(EarlierReleases.addedFields.map { "\($0.path)=\($0.value)" }) }
     try tree.upgradeStoredFaults()

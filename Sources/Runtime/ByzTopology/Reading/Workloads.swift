@@ -9,6 +9,9 @@ enum Workloads {
     NeuralNetwork.self, AnalyticProblem.self, PythonModel.self, SwiftModel.self,
   ]
 
+  /// The keys of `model` that say what is trained.
+  static var identifyingKeys: [String] { kinds.flatMap { $0.identifyingKeys } }
+
   static let needsNoData = "this model needs no data; leave it out"
 
   /// Of a key that several kinds have, the first declaration.

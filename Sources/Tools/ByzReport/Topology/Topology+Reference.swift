@@ -29,6 +29,8 @@ extension Topology {
     - Fixed names, such as `mnist`, `median` or `true`, can have any letter case. Only `None` is refused, since it
       may mean `none` or the default. A count can be `1e3` or `1_000`.
     - `--set training.steps=200` sets any field on the command line, and can be repeated. The value is YAML.
+      A mapping changes only the keys that it names, unless it names another model, rule, partition or fault. To replace
+      a section, first set it to `null`. `--set 'faults={}'` removes all faults.
     - Fields whose names end in `_ms` are times in milliseconds.
     - `byzsgd check --all FILE` validates a topology, and prints it with its defaults filled in.
     - Your editor can complete the fields; `byzsgd check --help` says how.
