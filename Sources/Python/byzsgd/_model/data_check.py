@@ -59,6 +59,10 @@ def measure_data(network: Network, caller: Caller, examples: Examples, request: 
     # Sequences may have another length in each batch.
     has_columns = len({each.shape[1] for each in squares}) == 1
     means = torch.cat(squares).nanmean(0).nan_to_num(0, posinf=1e300) if has_columns else torch.zeros(0)
+    # Public examples are for sites that lack most classes, which alone would look like other units.
+    public = measure_data(network, caller, examples.public, request)["squares"] if examples.public else []
+    if len(public) == len(means):
+        means = (means + torch.tensor(public)) / 2
     return {"squares": means.tolist(), "losses": losses}
 
 
