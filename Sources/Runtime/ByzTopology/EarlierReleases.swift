@@ -7,14 +7,17 @@ import Foundation
 /// All that this program knows of what earlier releases have stored. It keeps their spellings and defaults, and none of
 /// their algorithms.
 ///
-/// A topology that ByzSGD has written states every field, and its `format`. Its digest and terms are the same in all
-/// later releases, since these omit a new field while it has the value that its absence meant.
+/// A topology that ByzSGD has written states every field, and its `format`, which a continued run keeps. Its digest and
+/// terms are the same in all later releases, which omit a new field while it has the value that its absence meant.
 ///
 /// | to | do this |
 /// | --- | --- |
 /// | add a field | raise `Topology.formatVersion`, and list the field in `addedFields` |
 /// | change a default | raise `Topology.formatVersion`, and put the previous value into the first entry of `releases` |
+/// | change a meaning, or a derived default | raise `Topology.formatVersion`, and extend `Topology` below |
 /// | rename a fault | extend `currentSpelling` |
+///
+/// Then record the digests of the new format with `Tests/Integration/stored/digests/record`.
 package enum EarlierReleases {
   struct AddedField {
     /// Such as `training.dropout`.
@@ -34,12 +37,16 @@ package enum EarlierReleases {
   /// The format of a stored topology that states none.
   static let unmarkedFormat = 4
 
+  /// The last format without the fields `disclose` and `training.server_learning_rate`.
+  static let formatWithoutDisclosures = 5
+
   /// Stands for the spelling of commit 6e696c39: its digest and terms have no escapes, and its terms no quorums.
-  static let firstFormat = 3
+  package static let firstFormat = 3
 
   /// Newest first. Each entry has the defaults in which it differs from the one before it. A release has several
   /// entries if a default applied only to some of its runs.
   private static let releases: [(format: Int, defaults: [String])] = [
+    (formatWithoutDisclosures, []),
     (unmarkedFormat, ["servers.byzantine=0", "workers.byzantine=0"]),
     (firstFormat, ["quorum.linger_ms=3000"]),
     (firstFormat, ["training.momentum.coefficient=0.9"]),
@@ -91,6 +98,21 @@ package enum EarlierReleases {
     if fault.hasPrefix("partition:") { return fault.replacing(/\bms=0\b/, with: "ms=1") }
     guard fault.contains(/^(slow|drop|duplicate|reorder):/) else { return fault }
     return fault.replacing("from=", with: "step=").replacing(/until=[^,]*/, with: "for_ms=1000")
+  }
+}
+
+extension Topology {
+  /// Without that field, `training.learning_rate` is the servers' rate for a program with its own optimizer. No
+  /// cooldown lowers it, and the settings that such a program overrides are permitted.
+  var hasServerRateField: Bool { format > EarlierReleases.formatWithoutDisclosures }
+
+  /// Whether the default of `checkpoint.every` depends on the size of a built-in model.
+  var savesLargeModelsSeldom: Bool { format > EarlierReleases.unmarkedFormat }
+
+  /// What the release of this format never disclosed; nil if it has the field `disclose`.
+  var withheldByRelease: Set<Disclosure>? {
+    guard format <= EarlierReleases.formatWithoutDisclosures else { return nil }
+    return format <= EarlierReleases.unmarkedFormat ? Disclosure.measurements : []
   }
 }
 

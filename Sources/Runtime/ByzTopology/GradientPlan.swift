@@ -25,7 +25,7 @@ package struct GradientPlan {
       left.learningRate = LearningRate(
         initial: outer.initial, decaySteps: outer.decaySteps.map { $0 / Double(training.localSteps) })
       left.warmupSteps = 0
-      left.cooldownSteps = 0
+      left.cooldownSteps = training.cooldownSteps / training.localSteps
     }
     if model.hasOwnOptimizer || training.localSteps > 1 {
       left.weightDecay = 0

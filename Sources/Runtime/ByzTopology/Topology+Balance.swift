@@ -14,6 +14,7 @@ extension Topology {
 
   /// The value of an omitted `training.balance`. Workers reveal their class shares only if some may be Byzantine.
   var defaultBalance: Balance {
+    if withheld.contains(.classShares) { return training.publicExamples == nil ? .none : .classes }
     if training.publicExamples != nil { return .adjusted }
     let isUseful = quorums.workers.byzantine > 0 && !rule.isWeighted && !(model is SwiftModel && !model.isDescribed)
     return isUseful && with { $0.training.balance = .adjusted }.balanceObstacle == nil ? .adjusted : .none

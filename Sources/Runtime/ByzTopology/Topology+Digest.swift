@@ -36,12 +36,9 @@ package func sha256(ofFileAt path: String) throws(Failure) -> [UInt8] {
 
 extension Topology {
   /// The field `format` of the topologies that this release stores. `EarlierReleases` says when to raise it.
-  package static let formatVersion = 5
+  package static let formatVersion = 6
 
   static let formats = EarlierReleases.firstFormat...formatVersion
-
-  /// The value of the field `format` with which this topology is stored.
-  package var format: Int { hasFirstFormat ? EarlierReleases.firstFormat : Self.formatVersion }
 
   /// The SHA-256 of everything that all nodes of a run must agree on. Nodes with different digests cannot train
   /// together.
@@ -57,7 +54,7 @@ extension Topology {
   package var digestText: String { digest.hexadecimal }
 
   /// The rule with only the file name of a Python function, since its directory may differ between hosts.
-  var portableRule: AggregationSpecification {
+  package var portableRule: AggregationSpecification {
     AggregationSpecification(
       rule: aggregation.rule.movingCode { CodeFile.name(of: $0) }, preAggregations: aggregation.preAggregations)
   }
@@ -73,6 +70,6 @@ extension Topology {
   /// `lines` as the digest and the terms have them. Without escapes, a proposer could add lines, such as keys, by the
   /// name of a tensor.
   func spelled(_ lines: [String]) -> [String] {
-    EarlierReleases.withoutImplied(hasFirstFormat ? lines : lines.map(\.asOneLine))
+    EarlierReleases.withoutImplied(format == EarlierReleases.firstFormat ? lines : lines.map(\.asOneLine))
   }
 }

@@ -94,6 +94,7 @@ extension Topology {
   /// Why the described program cannot run with this topology, as a sentence; nil if it can.
   package var programProblem: String? {
     guard isDescribed else { return nil }
+    if let problem = overriddenFieldsProblem { return problem }
     if let field = fieldOfProcesses, !model.loop.permitsRanks {
       return "\(field): only a program that calls byzsgd.join can have several; leave it out"
     }

@@ -14,7 +14,7 @@ extension Topology {
       $0.nodes = nodes.mapValues(\.asProposed)
       $0.initialModel = initialModel.map { _ in "/initial-model" }
       $0.security = .curve
-      $0.hasFirstFormat = false
+      $0.format = max(format, EarlierReleases.unmarkedFormat)
       $0.faults = [:]
       $0.schedule = Schedule()
       $0.launch.python = [:]
@@ -37,9 +37,12 @@ extension Topology {
 
   /// A line for each field, as in `training.steps: 200` or `server-0.address: "tcp://alpha:443"`.
   ///
-  /// They are derived from `yaml`, so that no field can be forgotten. No two begin with the same name.
+  /// They are derived from `yaml`, so that no field can be forgotten. No two begin with the same name. An earlier
+  /// format has the lines of the fields that it implies, too.
   package func fieldLines() throws(TopologyError) -> [String] {
-    try (Topology.tree(in: yaml, of: name).entries ?? []).flatMap { section -> [String] in
+    let complete = with { $0.format = Self.formatVersion }.yaml
+    return try (Topology.tree(in: complete, of: name).entries ?? []).flatMap { section -> [String] in
+      if section.key == "format" { return ["format: \(format)"] }
       guard let fields = section.value.entries else { return ["\(section.key): \(section.value.flowText)"] }
       return fields.flatMap { field -> [String] in
         guard field.key == "nodes" else { return ["\(section.key).\(field.key): \(field.value.flowText)"] }

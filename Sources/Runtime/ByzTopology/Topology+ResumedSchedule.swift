@@ -11,7 +11,7 @@ extension Topology {
     let fitted = ProgramDefault.ofLength.filter { field in
       field != .momentumCoefficient && with { $0.leftToProgram.insert(field) }.with { $0.fitDefaultsToLength() } == self
     }
-    let cooldown = training.cooldownSteps == training.defaultCooldownSteps ? "null" : "\(training.cooldownSteps)"
+    let cooldown = training.cooldownSteps == defaultCooldownSteps ? "null" : "\(training.cooldownSteps)"
     return fitted.map { "\($0.rawValue)=null" } + ["training.cooldown_steps=\(cooldown)"]
   }
 
@@ -21,7 +21,8 @@ extension Topology {
   package var keptFields: [String] {
     var lines = ["seed: \(seed)", "run_id: \(runID?.yamlScalar ?? "null")", "protocol: \(protocolKind)"]
     lines += Role.allCases.map { "\($0.rawValue)s.byzantine: \(quorums.group(of: $0).byzantine)" }
-    lines += trainingLines.map { "training.\($0)" }
+    lines += trainingLines.map { "training.\($0)" } + [FieldDeclaration.disclose].yaml(of: self)
+    if format < Self.formatVersion { lines.append("format: \(max(format, EarlierReleases.unmarkedFormat))") }
     lines += ProtocolSettings.fields.yaml(of: settings).map { "quorum.\($0)" }
     lines += ProtocolSettings.checkpointFields.yaml(of: settings).map { "checkpoint.\($0)" }
     // An app gets a robust rule once a worker may be Byzantine.
@@ -34,7 +35,8 @@ extension Topology {
 
   /// The `keptFields` and the format that `other` needs to equal this topology.
   package func assignments(beyond other: Topology) -> [String] {
-    (keptFields + ["format=\(format)"]).filter { !(other.keptFields + ["format=\(other.format)"]).contains($0) }
+    let fields = keptFields.filter { !$0.hasPrefix("format=") && !other.keptFields.contains($0) }
+    return fields + (format == other.format ? [] : ["format=\(format)"])
   }
 
   /// Says what the learning rate does if the run continues with `next`; nil if its schedule stays the same.

@@ -124,11 +124,10 @@ extension Topology {
     let header = [
       "byzsgd terms 2", "run \(runName)", "digest \(digestText)", "seed \(seed)", "protocol \(protocolKind)",
     ]
-    let quorum = ((hasFirstFormat ? [] : quorumLines) + ProtocolSettings.fields.yaml(of: settings)).map {
-      "quorum.\($0)"
-    }
+    let sizes = format == EarlierReleases.firstFormat ? [] : quorumLines
+    let quorum = (sizes + ProtocolSettings.fields.yaml(of: settings)).map { "quorum.\($0)" }
     let settings = ["aggregation \(portableRule)", bounds] + trainingLines.map { "training.\($0)" } + quorum
     let code = code().map { "\($0.field) \($0.name.debugDescription)" }
-    return spelled(header + settings + code)
+    return spelled(header + settings + [FieldDeclaration.disclose].yaml(of: self) + code)
   }
 }

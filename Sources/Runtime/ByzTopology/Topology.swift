@@ -55,8 +55,11 @@ package struct Topology: Sendable, Equatable {
   package var launch = LaunchSettings()
   /// The fields that the file omits, and that the model's program has not supplied yet.
   package var leftToProgram: Set<ProgramDefault> = []
-  /// Whether the digest and the terms are spelled in `EarlierReleases.firstFormat`.
-  package var hasFirstFormat = false
+  /// The format of the release that began the run. It decides the meaning of omitted fields, and how the digest and
+  /// the terms are spelled (`EarlierReleases`).
+  package var format = Topology.formatVersion
+  /// What the run could use, and the field `disclose` leaves out.
+  var withheld: Set<Disclosure> = []
   private var namedRule: NamedRule
   private var comparableModel: ComparableWorkload
 
@@ -230,23 +233,30 @@ extension Topology {
       }
       if leftToProgram.contains(.learningRate), model.hasOwnOptimizer {
         $0.training.learningRate = LearningRate(initial: 1)
+        $0.training.isServerRate = hasServerRateField
       }
-      if leftToProgram.contains(.cooldown), !model.hasOwnOptimizer {
-        $0.training.cooldownSteps = training.defaultCooldownSteps
-      }
+      if leftToProgram.contains(.cooldown) { $0.training.cooldownSteps = $0.defaultCooldownSteps }
       if leftToProgram.contains(.precision) { $0.training.precision = $0.defaultPrecision }
       // The length of a program's own loop is known only after a dry run.
-      $0.leftToProgram.formIntersection(model.loop.mayEndEarly ? ProgramDefault.ofLength + [.steps] : [])
+      let ofLength = ProgramDefault.ofLength + (knowsSteps ? [] : [.steps, .cooldown])
+      $0.leftToProgram.formIntersection(model.loop.mayEndEarly ? ofLength : [])
     }
+  }
+
+  /// A program with its own optimizer has chosen its schedule, so only attackers are a reason to change that.
+  var defaultCooldownSteps: Int {
+    let isUseful = !model.hasOwnOptimizer || quorums.workers.byzantine > 0 && hasServerRateField
+    return isUseful ? training.gradientCount / 2 : 0
   }
 
   /// The other protocols promise the numbers of their papers, and plain averages those of Flower, which include arrays
   /// that must not be rounded, such as variances. A model of small tensors has nothing to round.
   private var defaultPrecision: Precision {
     let isLikeFlower = rule.isWeighted || (model.hasOwnRounds && rule.name == Average().name)
-    let hasLargeTensor = model.trainedTensors.contains { $0.count >= Precision.minRoundedElements }
     return protocolKind == .agreed && !isLikeFlower && hasLargeTensor ? .int8 : .float32
   }
+
+  var hasLargeTensor: Bool { model.trainedTensors.contains { $0.count >= Precision.minRoundedElements } }
 
   /// The same run with these addresses.
   package func placing(_ addresses: [NodeID: String]) -> Topology {
@@ -283,6 +293,7 @@ extension Topology {
   /// Takes the number of steps from a dry run of the program. A cooldown cannot be longer than these.
   package mutating func setSteps(_ steps: Int) {
     training.steps = steps
+    if leftToProgram.remove(.cooldown) != nil { training.cooldownSteps = defaultCooldownSteps }
     training.cooldownSteps = min(training.cooldownSteps, training.gradientCount)
     leftToProgram.remove(.steps)
     fitDefaultsToLength()
@@ -297,7 +308,7 @@ extension Topology {
     if leftToProgram.contains(.checkpointEvery) {
       let affordable = training.privacy?.checkpointInterval(steps: training.steps) ?? .max
       // A step of a large built-in model takes hardly longer than a checkpoint.
-      let shortest = !model.isUserDefined && model.dimension >= 1_000_000 ? 4 : 1
+      let shortest = !model.isUserDefined && model.dimension >= 1_000_000 && savesLargeModelsSeldom ? 4 : 1
       settings.checkpointEvery = min(max(shortest, training.fiftieth), long.settings.checkpointEvery, affordable)
     }
     if leftToProgram.contains(.gatherEvery), quorums.servers.count > 1 {
@@ -327,6 +338,8 @@ extension Topology {
 
   /// The parameters of the protocol's state machines.
   package var protocolConfiguration: ProtocolConfiguration {
+    var training = training
+    if model.hasOwnOptimizer, !hasServerRateField { training.cooldownSteps = 0 }
     let work = GradientPlan(training, on: model)
     var configuration = ProtocolConfiguration(
       quorums: quorums, training: work.machineTraining, settings: settings, rule: rule,
@@ -335,13 +348,6 @@ extension Topology {
     configuration.homeServers = homeServers
     configuration.comparesData = comparesData
     return configuration
-  }
-
-  /// Whether the workers tell each other what they measure on their data (`DataReport`). Private ones must not, and the
-  /// sites of a run from an earlier release have not agreed to it. Of two workers, either could be the wrong one.
-  package var comparesData: Bool {
-    let hasExamples = !(model is AnalyticProblem) && !model.hasOwnRounds
-    return hasExamples && training.privacy == nil && !hasFirstFormat && quorums.workers.count > 2
   }
 
   private var leavingWarnings: [String] {
@@ -383,7 +389,7 @@ extension Topology {
   }
 
   /// A warning if anyone on a server's network could impersonate nodes.
-  private var exposureWarnings: [String] {
+  var exposureWarnings: [String] {
     let exposed = nodes.filter { _, placement in
       [placement.address, placement.bind].compactMap(\.self).contains { !AddressSyntax.isLocal($0) }
     }

@@ -25,8 +25,12 @@ extension WorkloadRun {
       every: training.evaluateEvery, steps: training.steps + 1, gradientsPerStep: work.calls)
     validation?.extraStep = topology.initialValidationStep
     self.training = training
-    misfitGradient = topology.comparesData ? work.calls * training.misfitStep : nil
-    isWeighted = topology.rule.isWeighted && training.privacy == nil && topology.quorums.workers.count > 1
+    let disclosures = topology.disclosures
+    if topology.comparesData {
+      misfitGradient = disclosures.contains(.misfits) ? work.calls * training.misfitStep : .max
+    }
+    disclosesSizes = disclosures.contains(.inputSizes)
+    isWeighted = disclosures.contains(.exampleCount)
     usesAllExamples = topology.faults[node]?.usesAllExamples ?? false
     targetedPoison = topology.targetedPoison
     // The result of a simulation must not depend on the speed of its host.

@@ -18,7 +18,7 @@ package struct ProposalReview {
   /// The beginnings of the fields that decide what attackers can do, and what they can learn.
   private static let guardedFields = [
     "protocol", "servers.byzantine", "workers.byzantine", "quorum.", "training.aggregation", "training.privacy",
-    "training.momentum", "training.gradient_clip", "training.gather_every",
+    "training.momentum", "training.gradient_clip", "training.gather_every", "disclose", "format",
   ]
 
   /// Of a larger file that is not code, only the hash is shown.
@@ -125,7 +125,7 @@ extension Proposal {
 
 /// The lines that only `old` has after `- `, and those that only `new` has after `+ `. Lines of the same field, which
 /// are equal up to their first colon, stand together.
-func changedLines(from old: [String], to new: [String]) -> [String] {
+package func changedLines(from old: [String], to new: [String]) -> [String] {
   func name(of line: String) -> Substring { line.prefix { $0 != ":" } }
   // As bytes, since Swift takes different spellings of an accent for equal.
   let before = Set(old.map { Array($0.utf8) })

@@ -23,6 +23,7 @@ package final class DataCheck {
 
   package private(set) var report: DataReport?
   private let misfitGradient: Int
+  private let disclosesSizes: Bool
   private let maxExamples: Int
   private var hasLosses = false
 
@@ -30,6 +31,7 @@ package final class DataCheck {
   package init?(in run: WorkloadRun) {
     guard let gradient = run.misfitGradient else { return nil }
     misfitGradient = gradient
+    disclosesSizes = run.disclosesSizes
     // Evaluating an example takes about a third of the time for its gradient.
     let trained = Double(run.steps) * Double(run.localSteps) * Double(run.batch)
     maxExamples = Int(min(max(128, trained / 30), 5_000))
@@ -45,7 +47,7 @@ package final class DataCheck {
   /// - Parameter labels: tells which classes too few sites have. No model learns these, so they show no mistake.
   package func note(_ measurement: Measurement, of task: Task, _ labels: LabelAdjuster?) {
     hasLosses = task.losses
-    var report = report ?? DataReport(sizes: Self.sizes(of: measurement.squares))
+    var report = report ?? DataReport(sizes: disclosesSizes ? Self.sizes(of: measurement.squares) : [])
     if task.losses, let (value, classes) = Self.misfit(of: measurement.losses, without: labels?.scarceClasses ?? []) {
       let level = Self.level(of: value / DataReport.minMisfit)
       report.misfit = level

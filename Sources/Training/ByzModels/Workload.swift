@@ -197,8 +197,11 @@ package struct WorkloadRun: Sendable {
   package let common: CommonExamples?
   /// When a worker evaluates the global model on its own data; nil for never.
   package var validation: ValidationSchedule?
-  /// The first gradient with which a worker measures its misfit (`DataCheck`); nil if sites compare no data.
+  /// The first gradient with which a worker measures its misfit (`DataCheck`). It is nil if sites compare no data, and
+  /// beyond the run if they compare only sizes.
   package var misfitGradient: Int?
+  /// Whether a worker's `DataReport` has the sizes of its inputs.
+  package var disclosesSizes = true
   /// The section `training` of the topology.
   package var training = TrainingParameters()
   /// Whether the rule needs the worker's weight.

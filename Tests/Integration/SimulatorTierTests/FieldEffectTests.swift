@@ -95,6 +95,8 @@ import Testing
     "model.arguments": "needs a program",
     "model.last_arguments": "needs a program",
     "training.privacy": "needs a program",
+    "training.server_learning_rate": "needs a program",
+    "disclose": "needs data",
     "initial_model": "needs a file",
     "model.loss": "has to be what the program says",
     "model.optimizer": "has to be what the program says",

@@ -11,7 +11,7 @@ data:
 
     raise SystemExit('this must not run')
   topology.yaml: |
-    format: 5
+    format: 6
     name: Joint_Run
     run_id: null
     seed: 1
@@ -36,6 +36,7 @@ data:
       aggregation: guarded-mda
     protocol: paper
     security: none
+    disclose: []
     servers:
       byzantine: 0
       nodes:

@@ -52,7 +52,8 @@ import Testing
   @Test(arguments: all.filter { $0.path != "training.privacy" })
   func theDigestHasWhatAllMustAgreeOn(field: Declared) throws {
     let app = field.path == "training.examples_per_round" ? ["model={flower: app}", "data=null"] : []
-    let common = (field.path == "training.precision" ? [] : ["protocol=synchronous"]) + app
+    let rate = field.path == "training.server_learning_rate" ? ["training.learning_rate=null"] : []
+    let common = (field.path == "training.precision" ? [] : ["protocol=synchronous"]) + app + rate
     let assignment = "\(field.path)=\(try otherValue(field.schema))"
     let previous = try Examples.read(Examples.documented, set: common)
     let other = try Examples.read(Examples.documented, set: common + [assignment])

@@ -22,7 +22,7 @@ import Testing
     arguments: [
       ([], 250), (["training.steps=1"], 0), (["training.local_steps=3"], 750), (["training.aggregation=average"], 250),
       (["training.cooldown_steps=0"], 0), (["training.cooldown_steps=500"], 500), ([program], 250),
-      ([withOptimizer], 0),
+      ([withOptimizer], 0), ([withOptimizer, "workers.count=4"], 250),
       (["training={steps: 1000000000, local_steps: 10000}"], 5_000_000_000_000),
     ] as [([String], Int)])
   func theRecordHasTheResolvedCooldown(assignments: [String], cooldown: Int) throws {
@@ -31,6 +31,12 @@ import Testing
     #expect(topology.yaml.contains("\n  cooldown_steps: \(cooldown)\n"))
     #expect(try Examples.read(topology.yaml) == topology)
     #expect(topology.ignoredFields == [])
+  }
+
+  @Test func theCooldownOfAScriptAwaitsItsLength() throws {
+    var topology = try Examples.read(read([Self.script, "workers.count=4"]).yaml)
+    topology.setSteps(30)
+    #expect(topology.training.cooldownSteps == 15)
   }
 
   @Test(arguments: [program, withOptimizer]) func theCooldownAwaitsTheDescription(model: String) throws {

@@ -57,6 +57,47 @@ import Testing
     #expect(try file.read { _ in false } == file.read())
   }
 
+  /// If this fails, a default that enters the digest has changed. `EarlierReleases` says how to keep its earlier value.
+  @Test(arguments: EarlierReleases.unmarkedFormat...Topology.formatVersion)
+  func eachRecordedDigestIsFoundFromItsTopology(format: Int) throws {
+    let lines = try Repository.text(of: "Tests/Integration/stored/digests/format-\(format).txt").split(separator: "\n")
+    try #require(!lines.isEmpty)
+    let directory = TemporaryDirectory()
+    for line in lines {
+      let digest = String(line.prefix(64))
+      let file = TopologyFile(path: try directory.write(String(line.dropFirst(65)), to: "job.yaml"))
+      let found = try file.read { $0.digestText == digest }
+      #expect(found.digestText == digest, "\(line)")
+      #expect(try Examples.read(found.yaml).digestText == digest, "\(line)")
+      let continued = try file.read(assuming: found.keptFields)
+      #expect(continued.digestText == digest, "\(line)")
+    }
+  }
+
+  @Test(arguments: [(4, [.classShares]), (5, [.inputSizes, .misfits, .classShares])] as [(Int, [Disclosure])])
+  func aStoredRunKeepsWhatItDiscloses(format: Int, expected: [Disclosure]) throws {
+    let stored = try Examples.read(Examples.documented, set: ["format=\(format)", "training.balance=adjusted"])
+    #expect(stored.disclosures == expected)
+    #expect(!stored.termLines.joined().contains("disclose"))
+    #expect(try Examples.read(stored.yaml).disclosures == expected)
+    let continued = try Topology(yaml: Examples.documented, file: "job.yaml", assuming: stored.keptFields)
+    #expect(continued.disclosures == expected)
+  }
+
+  @Test func aStoredRunKeepsTheRateOfItsServers() throws {
+    let model = "model={python: a.py, tensors: {w: [2]}, optimizer: own}"
+    let fields = ["format=5", model, "training={learning_rate: 0.25, cooldown_steps: 10, weight_decay: 1}"]
+    let stored = try Examples.read(Self.short, set: fields)
+    #expect(stored.programProblem == nil)
+    #expect(stored.protocolConfiguration.training.rate(at: 19) == 0.25)
+    #expect(stored.termLines.contains("training.learning_rate: {initial: 0.25, decay_steps: null}"))
+    // The user has renamed the field in the meantime.
+    let continued = try Topology(
+      yaml: Self.short, file: "job.yaml", overriding: [model, "training.server_learning_rate=0.25"],
+      assuming: stored.keptFields)
+    #expect(continued.digest == stored.digest)
+  }
+
   @Test func aContinuedRunKeepsOmittedFields() throws {
     let first = try Examples.read(Self.short, set: ["training.learning_rate=0.37", "quorum.retry_ms=77", "seed=5"])
     let next = try Topology(

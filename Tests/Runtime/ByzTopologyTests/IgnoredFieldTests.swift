@@ -17,16 +17,34 @@ import Testing
       (Examples.documented, [synchronous, "quorum.memory_check_every=7"], "quorum.memory_check_every has"),
       (Examples.documented, [synchronous, "quorum.retained_steps=4"], "quorum.retained_steps has"),
       (Examples.smallest, ["training.gather_every=5"], "training.gather_every has"),
-      (own, ["training.warmup_steps=3"], "training.warmup_steps has"),
-      (
-        own, ["training.cooldown_steps=5", "training.weight_decay=0.1", "training.gradient_clip=2"],
-        "training.cooldown_steps, training.gradient_clip and training.weight_decay have"
-      ),
+      (own, ["training.precision=int2"], "training.precision has"),
+      (own, ["format=5", "training.cooldown_steps=5"], "training.cooldown_steps has"),
       (Examples.listed, [], "workers.nodes.address has"),
     ] as [(String, [String], String)])
   func areReported(text: String, settings: [String], beginning: String) throws {
     let warnings = try Examples.read(text, set: settings).warnings.filter { $0.contains(" no effect: ") }
     #expect(warnings.count == 1 && warnings[0].hasPrefix("\(beginning) no effect: "), "\(warnings)")
+  }
+
+  @Test(
+    arguments: [
+      (["training.learning_rate=0.1"], "training.learning_rate has"),
+      (["training.learning_rate=1"], "training.learning_rate has"),
+      (["training.warmup_steps=3"], "training.warmup_steps has"),
+      (["training={weight_decay: 0.1, gradient_clip: 2}"], "training.gradient_clip and training.weight_decay have"),
+      (["training={local_steps: 2, local_learning_rate: 0.1}"], "training.local_learning_rate has"),
+      (["model.loop=own", "training={steps: 5, batch: 8}"], "training.batch has"),
+      (["model.optimizer=null", "training.server_learning_rate=0.5"], "training.server_learning_rate has"),
+    ] as [([String], String)])
+  func whatTheProgramOverridesIsRefused(settings: [String], beginning: String) throws {
+    let topology = try Examples.read(Self.own, set: settings)
+    let error = #expect(throws: (any Error).self) { try topology.described(by: topology.model) }
+    #expect(error.map { "\($0)" }?.contains("\(beginning) no effect: ") == true)
+  }
+
+  @Test func theTwoRatesExcludeEachOther() {
+    let problems = Examples.problems(Self.own, set: ["training={learning_rate: 1, server_learning_rate: 1}"])
+    #expect(problems.joined().contains("give either this or"))
   }
 
   /// Launchers write all fields. Real runs don't warn about the section `simulation`.

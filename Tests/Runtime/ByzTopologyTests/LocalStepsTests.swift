@@ -92,20 +92,21 @@ import Testing
     #expect(estimator.update(gradient: Vector([30, 40]), at: Vector([1, 1])) == Vector([30, 40]))
   }
 
-  /// Servers apply the updates of the program's optimizer unchanged.
+  /// Servers apply the updates of the program's optimizer at their own rate, which cools down over the last 4 steps.
   @Test func customOptimizers() throws {
     func topology(_ training: String) throws -> Topology {
       try Examples.read(
         """
         model: {python: own.py, loss: l, optimizer: own, tensors: {w: [2, 3]}, statistics: {m: [4]}}
-        training: {steps: 9, local_steps: 4, learning_rate: 0.1, weight_decay: 0.5, gradient_clip: 1\(training)}
+        training: {steps: 9, local_steps: 4, server_learning_rate: 0.1\(training)}
         servers: {count: 5, byzantine: 1}
         workers: {count: 7, byzantine: 2}
         """)
     }
     let topology = try topology("")
     let configuration = topology.protocolConfiguration
-    #expect(configuration.training.rate(at: 7) == 0.1)
+    #expect(configuration.training.rate(at: 5) == 0.1)
+    #expect(configuration.training.rate(at: 7) == 0.05)
     #expect(configuration.training.gradientClip == nil)
     let run = WorkloadRun(of: .worker(0), in: topology)
     #expect(run.localSteps == 4 && run.steps == 9)
@@ -133,18 +134,13 @@ import Testing
 
   /// It is permitted, so that one `--set` can disable local steps.
   @Test(arguments: [
-    ("quadratic", "local_steps: 2, local_learning_rate: 0.1, warmup_steps: 3", ""),
-    ("quadratic", "warmup_steps: 3", ""),
-    ("quadratic", "local_learning_rate: 0.1", "training.local_learning_rate"),
-    (
-      "own", "local_steps: 2, local_learning_rate: 0.1, warmup_steps: 3",
-      "training.local_learning_rate and training.warmup_steps"
-    ),
-  ]) func ratesWithoutAnEffectAreNamed(model: String, training: String, names: String) throws {
-    let own = "{python: own.py, loss: l, optimizer: own, tensors: {w: [2, 3]}}"
+    ("local_steps: 2, local_learning_rate: 0.1, warmup_steps: 3", ""),
+    ("warmup_steps: 3", ""),
+    ("local_learning_rate: 0.1", "training.local_learning_rate"),
+  ]) func ratesWithoutAnEffectAreNamed(training: String, names: String) throws {
     let topology = try Examples.read(
       """
-      model: \(model == "own" ? own : "{analytic: quadratic}")
+      model: {analytic: quadratic}
       training: {\(training)}
       servers: {count: 5, byzantine: 1}
       workers: {count: 7, byzantine: 2}

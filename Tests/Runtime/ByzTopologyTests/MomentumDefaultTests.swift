@@ -72,7 +72,7 @@ import Testing
   }
 
   @Test func anAdaptiveFormIsAtTheServers() throws {
-    let adaptive = try topology(Self.own, "{steps: 9, learning_rate: 0.1, momentum: {form: yogi, tau: 1e-9}}")
+    let adaptive = try topology(Self.own, "{steps: 9, server_learning_rate: 0.1, momentum: {form: yogi, tau: 1e-9}}")
     var expected = Momentum(coefficient: 0.9, form: .yogi, at: .server)
     expected.tau = 1e-9
     #expect(adaptive.training.momentum == expected)

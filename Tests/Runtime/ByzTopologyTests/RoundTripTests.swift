@@ -116,7 +116,7 @@ import Testing
     #expect(
       try Examples.read(Examples.analytic).yaml.hasPrefix(
         """
-        format: 5
+        format: 6
         name: mnist
         run_id: null
         seed: 1

@@ -53,6 +53,8 @@ package struct TrainingParameters: Hashable, Sendable {
   /// The format of momentums, and of the changes of the servers' models.
   package var precision = Precision.float32
   package var learningRate = LearningRate(initial: 0.5, decaySteps: 300)
+  /// Whether the topology calls `learningRate` its `server_learning_rate`.
+  package var isServerRate = false
   /// The learning rate rises to its value over this many gradients.
   package var warmupSteps = 0
   /// The learning rate falls towards zero over this many final gradients.
@@ -110,9 +112,6 @@ package struct TrainingParameters: Hashable, Sendable {
     return momentum.form.isAdaptive ? 2 : 1
   }
 
-  /// The cooldown of a topology that does not mention one, unless workers have their own optimizer.
-  package var defaultCooldownSteps: Int { gradientCount / 2 }
-
   /// A fiftieth of the run in steps, and at least one. By default, a run is saved and measured at least this often.
   package var fiftieth: Int { max(1, steps / 50) }
 
@@ -157,7 +156,7 @@ extension TrainingParameters {
     .number(
       "local_learning_rate", \.localLearningRate, in: .positive, scope: .shared,
       "The learning rate of a worker's local steps. By default, it is `learning_rate`."),
-    .precision, .learningRate,
+    .precision, .learningRate, .serverLearningRate,
     .integer(
       "warmup_steps", \.warmupSteps, in: 0...NumberBounds.maxValue, scope: .shared,
       "The number of steps at the start over which the learning rate rises to its full value. Each local step "
@@ -167,7 +166,8 @@ extension TrainingParameters {
       hasFixedDefault: false,
       "The number of steps at the end over which the learning rate falls linearly towards 0. Each local step "
         + "counts. A cooldown is part of the defence, since it calms a model that attackers make oscillate. "
-        + "Default: half of the run, or 0 for a program with its own optimizer."),
+        + "For a program with its own optimizer, it lowers `server_learning_rate`. Default: half of the run, but 0 "
+        + "for such a program if no worker may be Byzantine."),
     .momentum,
     .number(
       "gradient_clip", \.gradientClip, in: .positive, scope: .shared,
@@ -194,23 +194,39 @@ extension TrainingParameters {
 
 extension FieldDeclaration<TrainingParameters> {
   fileprivate static var learningRate: Self {
-    FieldDeclaration(
-      "learning_rate", scope: .shared,
+    rate(
+      "learning_rate", ofServers: false,
       "A number gives a rate that only warmup and cooldown change. With a mapping, the rate also decays: after "
-        + "a worker's t-th batch, it is `initial / (1 + t / decay_steps)`. For a program with its own optimizer, this "
-        + "is the [outer learning rate](../slow-sites.md#optimizers-at-the-servers), and 1 by default.",
+        + "a worker's t-th batch, it is `initial / (1 + t / decay_steps)`. A program with its own optimizer sets its "
+        + "rate there.")
+  }
+
+  fileprivate static var serverLearningRate: Self {
+    rate(
+      "server_learning_rate", ofServers: true,
+      "Only for a program with its own optimizer: the factor by which [servers multiply the workers' changes]"
+        + "(../slow-sites.md#optimizers-at-the-servers). It is written like `learning_rate`. Default: 1.")
+  }
+
+  /// A run has only one of the two rates, so they share a property, and a line of the digest.
+  private static func rate(_ key: String, ofServers: Bool, _ meaning: String) -> Self {
+    FieldDeclaration(
+      key, scope: .shared, meaning,
       schema: .either(
         .number(in: .positive),
         .mapping(["initial": .number(in: .positive), "decay_steps": .number(in: .positive)], required: ["initial"])),
       yaml: { training in
+        guard training.isServerRate == ofServers else { return nil }
         let rate = training.learningRate
         return "{initial: \(rate.initial), decay_steps: \(rate.decaySteps.map { "\($0)" } ?? "null")}"
       },
       digest: { training in
-        "\(training.learningRate.initial) \(training.learningRate.decaySteps.map { "\($0)" } ?? "constant")"
+        let rate = training.learningRate
+        return ofServers ? nil : "\(rate.initial) \(rate.decaySteps.map { "\($0)" } ?? "constant")"
       },
       read: { field, training in
         guard let value = field.value else { return }
+        training.isServerRate = ofServers
         guard case .mapping = value.content else {
           training.learningRate = LearningRate(initial: field.number(in: .positive) ?? 1)
           return

@@ -124,7 +124,7 @@ class ServerOptimizer:
         """The fields of the section `training` that choose it."""
         adaptive = "" if self.tau is None else f", beta_2: {self.beta_2}, tau: {self.tau}"
         momentum = f"{{coefficient: {self.coefficient}, form: {self.form}, at: server{adaptive}}}"
-        return f"{{learning_rate: {self.learning_rate}, momentum: {momentum}}}"
+        return f"{{server_learning_rate: {self.learning_rate}, momentum: {momentum}}}"
 
 
 def take_optimizer(strategy: Any) -> ServerOptimizer | None:

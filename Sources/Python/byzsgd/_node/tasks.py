@@ -226,8 +226,8 @@ def tasks(
             servers take their median.
         loss: The name of the loss. Nodes train together only if it and all shapes are equal.
         moves: Whether the program has its own optimizer, and returns the initial minus the final parameters as a
-            gradient. The topology's learning rate is then the outer one, and its weight decay and clipping do not
-            apply.
+            gradient. Servers multiply that by `training.server_learning_rate`. The topology then has no other
+            learning rate, no weight decay and no clipping.
         reduces_work: Whether the program follows `batch` and `local_steps` of each task. They are smaller if
             the topology gives this worker the field `work`, which is an error otherwise.
         poisons: The kinds of `Poison` that the program applies to its examples, such as `["label-flip"]`.

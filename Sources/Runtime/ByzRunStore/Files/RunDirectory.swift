@@ -251,7 +251,7 @@ extension RunDirectory {
     let stored = try Topology(
       yaml: text, file: topology, overriding: assignments, faults: faults, assuming: EarlierReleases.unmarked)
     guard !text.hasPrefix("format:") else { return stored }
-    let first = stored.with { $0.hasFirstFormat = true }
+    let first = stored.with { $0.format = EarlierReleases.firstFormat }
     return first.termLines != stored.termLines && Self.haveRun(first, in: { _ in [self] }) ? first : stored
   }
 }

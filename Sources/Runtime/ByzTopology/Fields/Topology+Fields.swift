@@ -23,7 +23,7 @@ extension Topology {
       "Marks a topology that ByzSGD has written, so that [later releases](../resuming.md#upgrade-byzsgd) give it "
         + "the same meaning. Leave it out of your own.",
       schema: .integer(in: formats), hasFixedDefault: false, yaml: { "\($0.format)" },
-      read: { $1.hasFirstFormat = $0.integer(in: formats) == EarlierReleases.firstFormat }),
+      read: { $1.format = $0.integer(in: formats) ?? formatVersion }),
     .init(
       "name", \.name, .runName, hasFixedDefault: false,
       "The name of the run, with which the name of its directory begins. Default: the file's name."),
@@ -86,6 +86,7 @@ extension Topology {
         + "so you must state it explicitly if other hosts can reach a server. The private sockets of a local "
         + "`launch` are authenticated, but not encrypted."
     ).inDigest(rank: 1) { topology, _ in topology.publicKeys.sorted { $0.key < $1.key }.map { "key \($0) \($1)" } },
+    .disclose,
   ]
 
   private static let remainingSections: [FieldDeclaration<Topology>] = [

@@ -30,6 +30,7 @@ extension Topology {
     try root.problems.throwIfAny()
     self.faults = faults.specifications
     completeDefaults(omittedIn: root)
+    completeDisclosures(citing: root["disclose"], isStored: root["format"].value != nil)
     if knowsSteps { faults.check(steps: training.steps, includingFile: !hasStoredLength) }
     if let problem = privacyProblem { section["privacy"].report(problem) }
     if let problem = filterProblem { root["protocol"].report(problem) }
@@ -45,8 +46,8 @@ extension Topology {
     leftToProgram = Set(ProgramDefault.allCases).filter { root.value?.holds($0.path[...]) != true }
     let hasShortForm = section["momentum"].value.map { $0.entries == nil } ?? false
     if hasShortForm { leftToProgram.remove(.momentumCoefficient) }
+    if training.isServerRate { leftToProgram.remove(.learningRate) }
     fitDefaultsToLength()
-    let format = root["format"].integer(in: Self.formats) ?? Self.formatVersion
     leftToProgram.subtract(EarlierReleases.fixedDefaults(in: format))
     if section["balance"].value == nil {
       training.balance = EarlierReleases.defaultBalance(of: training, in: format) ?? defaultBalance
@@ -62,8 +63,14 @@ extension Topology {
           + "\(training.cooldownSteps); leave it out, or set it to null, to cool down for half of the run")
     }
     // The defaults are for gradients, and would ruin the model.
-    if let form = training.momentum?.form, form.isAdaptive {
-      _ = section["learning_rate"].required("about how far \(form.rawValue) moves a parameter in a step, such as 0.01")
+    if let form = training.momentum?.form, form.isAdaptive, !training.isServerRate {
+      _ = section["learning_rate"].required(
+        "about how far \(form.rawValue) moves a parameter in a step, such as 0.01. For a program with its own "
+          + "optimizer, give that as server_learning_rate")
+    }
+    if training.isServerRate, hasServerRateField {
+      section.refuse(
+        ["learning_rate"], "give either this or, for a program with its own optimizer, server_learning_rate")
     }
     if protocolKind != .agreed, training.precision != .float32 {
       section["precision"].report("the protocol \(protocolKind) sends only float32; set training.precision to that")

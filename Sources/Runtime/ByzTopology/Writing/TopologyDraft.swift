@@ -115,6 +115,7 @@ extension TopologyDraft {
       expected.training.precision = read.training.precision
       expected.training.momentum = read.training.momentum
       expected.training.learningRate = read.training.learningRate
+      expected.training.isServerRate = read.training.isServerRate
       expected.training.cooldownSteps = read.training.cooldownSteps
     }
     guard read == expected else { throw descriptionRefusal }

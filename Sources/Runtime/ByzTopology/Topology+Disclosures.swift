@@ -1,0 +1,63 @@
+import ByzAggregation
+import ByzModels
+import ByzProtocol
+import ByzSchema
+
+/// What a worker tells other sites about its data, beside its updates.
+package enum Disclosure: String, CaseIterable, Sendable {
+  case inputSizes = "input_sizes", misfits, classShares = "class_shares", exampleCount = "example_count"
+
+  /// The parts of a `DataReport`. The training itself needs the other disclosures.
+  static let measurements: Set<Disclosure> = [.inputSizes, .misfits]
+}
+
+extension Topology {
+  /// What workers disclose in this run.
+  package var disclosures: [Disclosure] { Disclosure.allCases.filter { uses($0) && !withheld.contains($0) } }
+
+  /// Whether the workers tell each other what they measure on their data (`DataReport`).
+  package var comparesData: Bool { !Disclosure.measurements.isDisjoint(with: disclosures) }
+
+  private func uses(_ disclosure: Disclosure) -> Bool {
+    guard training.privacy == nil else { return false }
+    return switch disclosure {
+    // Of two workers, either could be the wrong one.
+    case .inputSizes, .misfits: !(model is AnalyticProblem) && !model.hasOwnRounds && quorums.workers.count > 2
+    case .classShares: training.balance == .adjusted
+    case .exampleCount: rule.isWeighted && quorums.workers.count > 1
+    }
+  }
+
+  /// Reports what `field` leaves out although the training needs it.
+  ///
+  /// - Parameter isStored: whether ByzSGD has written the topology. Its list then follows from the other fields.
+  mutating func completeDisclosures(citing field: Field, isStored: Bool) {
+    if field.value == nil { withheld = withheldByRelease ?? [] }
+    if isStored, !field.origin.isOption { withheld.formIntersection(Disclosure.measurements) }
+    withheld = withheld.filter(uses)
+    for (needed, user) in [(Disclosure.classShares, "training.balance: adjusted"), (.exampleCount, "the rule fedavg")]
+    where withheld.contains(needed) {
+      field.report("\(user) needs \(needed.rawValue); add that to the list, or change the other field")
+    }
+  }
+}
+
+extension FieldDeclaration<Topology> {
+  static var disclose: Self {
+    let form = Form.list(of: Form<Disclosure>.choice(), "what sites disclose, such as input_sizes")
+    return Self(
+      "disclose",
+      "[What each site may tell the others](../wrong-site.md#what-sites-disclose) about its data, beside its updates. "
+        + "`[]` permits nothing. The terms that sites accept list what the run uses of it. Default: all that it can "
+        + "use, which is nothing with `training.privacy`.",
+      schema: form.schema, hasFixedDefault: false,
+      yaml: { topology in
+        let implied = topology.withheldByRelease.map { withheld in topology.with { $0.withheld = withheld }.disclosures
+        }
+        return topology.disclosures == implied ? nil : form.yaml(topology.disclosures)
+      },
+      read: { field, topology in
+        if field.value != nil { topology.withheld = Set(Disclosure.allCases).subtracting(form.read(field) ?? []) }
+      })
+  }
+}
