@@ -60,6 +60,23 @@ import Testing
     }
   }
 
+  @Test func anOlderFileCannotWeakenTheDefence() throws {
+    let text = """
+      model: {analytic: quadratic}
+      training: {steps: 3, aggregation: average}
+      servers: {count: 1}
+      workers: {count: 3, byzantine: 1}
+      """
+    let file = try directory.write(text, to: "job.yaml")
+    try Running(["launch", file, "--set", "training.aggregation=median", "--run-directory", files.path]).succeed()
+    let refused = try resume("--topology", file, "--set", "training={steps: 5}")
+    #expect(refused.status == 64)
+    #expect(refused.errors.contains("+ training.steps: 5\n"))
+    #expect(refused.errors.contains("the change of training.aggregation would weaken"))
+    #expect(try resume("--set", "training={steps: 5}").status == 0)
+    #expect(try RunDirectory(path: files.path).readTopology().rule.name == "median")
+  }
+
   /// Launcher and nodes are killed, a server's newest checkpoint is damaged, and another server has lost all of its
   /// own.
   @Test func aKilledRunIsResumed() throws {
@@ -127,6 +144,7 @@ import Testing
       ),
       ("seed=7", "which cannot be changed; omit --set seed"),
       ("model.dimension=3", "the model of a run cannot be changed"),
+      ("training.batch=5", "so the changes would have no effect"),
     ] {
       let refused = try resume("--set", assignment)
       #expect(refused.status == 64 && refused.errors.contains(reason), "\(refused)")

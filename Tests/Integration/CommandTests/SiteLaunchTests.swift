@@ -128,6 +128,8 @@ import Testing
 
     try sites.propose("shorter", ["--continue", sites.file("first"), "--set", "training.steps=20"])
     #expect(try sites.accept("shorter", at: "alpha").wait().status == 64)
+    try sites.propose("idle", ["--continue", sites.file("first"), "--set", "training.steps=600"])
+    #expect(try sites.accept("idle", at: "alpha").wait().errors.contains("this proposal would train nothing"))
 
     let keyed = try String(contentsOfFile: path, encoding: .utf8)
     try sites.root.write(keyed + "    - {id: worker-2, site: gamma}\n", to: "proposer/topology.yaml")

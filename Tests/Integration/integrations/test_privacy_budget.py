@@ -321,6 +321,15 @@ def test_a_worker_without_its_ledger_never_reports_a_total_again(tmp_path):
         assert answer["is_epsilon_unknown"]
 
 
+def test_a_run_that_goes_on_without_noise_states_no_epsilon(site, monkeypatch):  # noqa: F811
+    site("ledger invented --limit none")
+    monkeypatch.setenv("BYZSGD_LEDGER", "invented")
+    site("launch site.yaml --run-directory run --set training.steps=2")
+    assert '"epsilon"' in Path("run/summary.json").read_text()
+    site("resume run --code program.py --set training.steps=4 --set training.privacy=null")
+    assert '"epsilon"' not in Path("run/summary.json").read_text()
+
+
 def test_the_terminal_and_the_summary_of_a_launched_worker(site):  # noqa: F811
     # Examples fail at all models but the initial one.
     model = """

@@ -374,13 +374,15 @@ struct SummaryBuilder {
     let periods = history.site == nil ? [] : history.accountReaders[id]?.account.periods ?? []
     let resumptions = periods.dropLast().count { $0.state == .stopped }
     let restarts = max(0, (result.nodeOutcomes[id]?.restarts ?? 0) - resumptions)
+    // No epsilon holds for a run that has gone on without noise.
+    let epsilon = topology.training.privacy == nil ? nil : history.nodes[id]?.spending.last?.epsilon
     return RunSummary.Node(
       id: "\(id)", honest: topology.isHonest(id), fault: topology.faults[id]?.description,
       step: summary?.step ?? history.step(of: id), restarts: restarts,
       accuracy: summary?.accuracy, loss: summary?.loss, arrived: arrived, selected: selected,
       forged: summary?.forged, nonfinite: min(fallbacks?.nonfinite ?? 0, topology.training.steps).ifPositive,
       unusableExamples: fallbacks?.unusableExamples.ifPositive,
-      resets: fallbacks?.resets.ifPositive, epsilon: history.nodes[id]?.spending.last?.epsilon,
+      resets: fallbacks?.resets.ifPositive, epsilon: epsilon,
       pulled: summary?.pulled,
       rejected: summary?.rejected,
       validation: id.role == .worker ? directory.lastValidation(of: id, in: topology) : nil)

@@ -86,6 +86,9 @@ struct ProposeCommand: Command {
     {
       note((["the changes since the earlier proposal:"] + lines.map(\.sanitized)).joined(separator: "\n"))
     }
+    if let previous {
+      try Continuation(from: previous.topology, to: proposal.topology).checkProtection(naming: fields.assignments)
+    }
     try OutputFile(path: path).write(Data(proposal.bytes))
     for warning in proposal.topology.warnings + proposal.topology.toleranceWarnings { note("warning: \(warning)") }
     return try finish(printing: "\(path) proposes \(proposal.subject)\n\(nextStep(for: proposal))\n")

@@ -114,12 +114,19 @@ package struct RunLaunch {
         + "only servers up to server-\(StartPolicy.maxServers - 1) can have one")
   }
 
-  /// Shows how the learning rate and the members of a resumed run change.
+  /// Shows how the fields, the learning rate and the members of a resumed run change.
   ///
   /// - Throws: `UsageFailure` if it cannot continue with `topology`.
   private func checkChanges(from previous: StoppedRun, to topology: Topology) throws {
     try previous.checkContinuation(with: topology)
     try previous.checkSteps(of: topology)
+    // A site has reviewed the changes when it accepted them.
+    if site == nil {
+      let continuation = Continuation(from: previous.topology, to: topology)
+      let changes = try continuation.changes().map { "  \($0.sanitized(atMost: 1_000))" }
+      if !changes.isEmpty { note((["the run's fields change:"] + changes).joined(separator: "\n")) }
+      try continuation.checkProtection(naming: options.assignments)
+    }
     if site == nil, shell == nil { try previous.checkCheckpoints(for: topology) }
     if previous.directory.isOfEarlierRelease {
       note(

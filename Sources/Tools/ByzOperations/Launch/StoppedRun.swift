@@ -62,18 +62,19 @@ package struct StoppedRun {
 
   /// The summary of the run; nil unless it has completed all steps, and still has its result. Repairs that if it can.
   ///
-  /// - Throws: `UsageFailure` if the run is past the last step of `wanted`.
+  /// - Throws: `UsageFailure` if the run is past the last step of `wanted`, or has none left for its changes.
   func completedSummary(for wanted: Topology, _ options: LaunchRequest) throws -> RunSummary? {
     guard let summary = try readSummary() else { return nil }
-    let more =
-      directory.site == nil
-      ? "to continue, ask for more steps with --set training.steps=..."
-      : "to continue, one site proposes more steps with \(executableName) propose --continue"
+    let more = howToContinue
     try require(wanted.training.steps >= summary.steps, "the run has already reached step \(summary.steps); \(more)")
     guard summary.outcome == .completed else { return nil }
     let isWhole = try repairResult(
       isSimulated: summary.traceDigest != nil, isFinal: wanted.training.steps == summary.steps)
     guard isWhole, wanted.training.steps == summary.steps else { return nil }
+    let isSameTraining = wanted.training == topology.training && wanted.portableRule == topology.portableRule
+    try require(
+      !wanted.isDescribed || isSameTraining && wanted.quorums == topology.quorums && wanted.faults == topology.faults,
+      "the run has completed its \(summary.steps) steps, so the changes would have no effect; \(more)")
     // After a power failure, other sites may still need the result from nodes that were serving it.
     let wasServing = directory.ownNodes(in: topology).contains {
       directory.readSummary(of: $0, in: topology)?.isServing == true
@@ -82,6 +83,12 @@ package struct StoppedRun {
     options.terminal.display(for: topology).show(
       "the run has completed its \(summary.steps) steps; \(more)")
     return summary
+  }
+
+  var howToContinue: String {
+    directory.site == nil
+      ? "to continue, ask for more steps with --set training.steps=..."
+      : "to continue, one site proposes more steps with \(executableName) propose --continue --set training.steps=..."
   }
 
   private func readSummary() throws -> RunSummary? {

@@ -13,6 +13,11 @@ extension Membership {
     guard let run = try StoppedRun(ifAnyIn: run(of: proposal)) else { return }
     try ByzOperations.checkContinuation(ofSites: run.topology, to: topology)
     try run.checkSteps(of: topology)
+    guard let summary = run.directory.readSummary(), summary.outcome == .completed else { return }
+    try require(
+      topology.training.steps > summary.steps,
+      "the run \(proposal.runID) has completed its \(summary.steps) steps, so this proposal would train nothing; "
+        + run.howToContinue)
   }
 
   /// Runs this host's nodes of an accepted `proposal`, or resumes them, and returns the exit status.

@@ -192,6 +192,7 @@ struct Figures {
     func points(_ worker: NodeHistory) -> [(x: Double, y: Double)] {
       worker.spending.map { (Double($0.step), $0.epsilon) }
     }
+    if isOne, runs[0].topology.training.privacy == nil { return nil }
     let lines = isOne ? nodeLines(runs[0].honestWorkers, points) : lines(\.highestSpending)
     return figure(
       "epsilon", "Privacy spent by step",
@@ -333,6 +334,7 @@ extension [(x: Double, y: Double)] {
 extension RunHistory {
   /// Epsilon by step, of the honest worker that has spent most.
   var highestSpending: [(x: Double, y: Double)] {
+    if topology.training.privacy == nil { return [] }
     let spending = honestWorkers.map(\.history.spending).max { $0.last?.epsilon ?? 0 < $1.last?.epsilon ?? 0 }
     return spending?.map { (Double($0.step), $0.epsilon) } ?? []
   }

@@ -1,0 +1,38 @@
+import ByzSites
+import ByzSystem
+import ByzText
+import ByzTopology
+
+/// How the settings of a run change when it continues.
+package struct Continuation {
+  let previous: Topology
+  let next: Topology
+
+  package init(from previous: Topology, to next: Topology) {
+    self.previous = previous
+    self.next = next
+  }
+
+  /// The fields that differ, in the form of `changedLines`, without those that a launcher chooses.
+  func changes() throws -> [String] {
+    let ofLauncher = #/(run_id|security|(server|worker)-\d+\.(public_key|address|bind|bus)):/#
+    func lines(_ topology: Topology) throws -> [String] {
+      try topology.fieldLines().filter { !$0.starts(with: ofLauncher) }
+    }
+    return try changedLines(from: lines(previous), to: lines(next))
+  }
+
+  /// - Parameter assignments: the user's arguments of `--set`.
+  /// - Throws: `UsageFailure` if the run would be protected less than the user knows.
+  package func checkProtection(naming assignments: [String]) throws {
+    try require(
+      previous.training.privacy != nil || next.training.privacy == nil,
+      "training.privacy: the run's steps so far had no noise, so no epsilon would hold for it. Start a new run, with "
+        + "an export of this one as initial_model if its data are public")
+    let weakened = next.weakenedFields(since: previous, unlessNamedIn: assignments)
+    try require(
+      weakened.isEmpty,
+      "the change of \(weakened.listed(or: "and")) would weaken the run's privacy or its defence. Keep the run's "
+        + "value, or confirm the new one by its name, as in --set \(weakened.first ?? "")=VALUE; null removes a field")
+  }
+}
