@@ -12,28 +12,12 @@ import Foundation
 ///
 /// | to | do this |
 /// | --- | --- |
-/// | add a field | raise `Topology.formatVersion`, and list the field in `addedFields` |
 /// | change a default | raise `Topology.formatVersion`, and put the previous value into the first entry of `releases` |
-/// | change a meaning, or a derived default | raise `Topology.formatVersion`, and extend `Topology` below |
+/// | add a field, or change a derived default | raise `Topology.formatVersion`, and extend `Topology` below |
 /// | rename a fault | extend `currentSpelling` |
 ///
 /// Then record the digests of the new format with `Tests/Integration/stored/digests/record`.
 package enum EarlierReleases {
-  struct AddedField {
-    /// Such as `training.dropout`.
-    let path: String
-    /// The value that its absence meant, as `Topology.yaml` writes it.
-    let value: String
-    /// Its line in the digest's text with that value, such as `dropout 0.0`.
-    let digestLine: String
-
-    /// Its lines in the digest's text, in the terms, and in a topology.
-    var lines: [String] { [digestLine, "\(path): \(value)", "  \(path.split(separator: ".").last ?? ""): \(value)"] }
-  }
-
-  /// The fields that are newer than `unmarkedFormat`.
-  static let addedFields: [AddedField] = []
-
   /// The format of a stored topology that states none.
   static let unmarkedFormat = 4
 
@@ -82,15 +66,11 @@ package enum EarlierReleases {
     "it has the format \(format.shown()), so a later release of \(executableName) wrote it; upgrade to read it"
   }
 
-  /// `lines` of a digest, of terms or of a topology, without those that say no more than their absence.
-  static func withoutImplied(_ lines: [String], by fields: [AddedField] = addedFields) -> [String] {
-    let formats = (unmarkedFormat...Topology.formatVersion).map { "format: \($0)" }
-    let implied = Set(formats + fields.flatMap(\.lines))
-    return lines.filter { !implied.contains($0) }
-  }
-
   /// The lines of the stored topology `text` that every release writes alike.
-  package static func lastingLines(of text: String) -> [String] { withoutImplied(text.components(separatedBy: "\n")) }
+  package static func lastingLines(of text: String) -> [String] {
+    let formats = (unmarkedFormat...Topology.formatVersion).map { "format: \($0)" }
+    return text.components(separatedBy: "\n").filter { !formats.contains($0) }
+  }
 
   /// Today's nearest equivalent of one stored fault. A duration in steps becomes one second.
   static func currentSpelling(ofFault fault: String) -> String {

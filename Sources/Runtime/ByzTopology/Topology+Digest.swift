@@ -70,6 +70,6 @@ extension Topology {
   /// `lines` as the digest and the terms have them. Without escapes, a proposer could add lines, such as keys, by the
   /// name of a tensor.
   func spelled(_ lines: [String]) -> [String] {
-    EarlierReleases.withoutImplied(format == EarlierReleases.firstFormat ? lines : lines.map(\.asOneLine))
+    format == EarlierReleases.firstFormat ? lines : lines.map(\.asOneLine)
   }
 }

@@ -9,6 +9,15 @@ package enum Disclosure: String, CaseIterable, Sendable {
 
   /// The parts of a `DataReport`. The training itself needs the other disclosures.
   static let measurements: Set<Disclosure> = [.inputSizes, .misfits]
+
+  package var explanation: String {
+    switch self {
+    case .inputSizes: "the root mean square of each input column, if it is above 1, rounded to about 9 %"
+    case .misfits: "the loss on its two worst classes, unless well below guessing, and these classes if well above"
+    case .classShares: "the shares of its classes, which only servers get"
+    case .exampleCount: "its number of examples, which only servers get"
+    }
+  }
 }
 
 extension Topology {

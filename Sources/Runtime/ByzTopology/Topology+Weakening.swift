@@ -8,7 +8,7 @@ extension Topology {
   ///
   /// - Parameter assignments: the user's arguments of `--set`. A value in a file may just be older than the run's.
   package func weakenedFields(since previous: Topology, unlessNamedIn assignments: [String]) -> [String] {
-    let named = assignments.compactMap { try? Assignment(option: $0) }.flatMap(\.namedPaths)
+    let named = assignments.flatMap { ByzTopology.fieldPaths(namedIn: $0) }
     let isAttackable = previous.quorums.servers.byzantine + previous.quorums.workers.byzantine > 0
     let rows = privacyChanges(since: previous) + (isAttackable ? defenceChanges(since: previous) : [])
     // A default that follows the length of the run is no choice of the user.

@@ -41,13 +41,6 @@ import Testing
     #expect(problems.joined().contains("a later release of byzsgd wrote it"))
   }
 
-  @Test func aNewFieldChangesOnlyTheDigestsOfRunsThatUseIt() {
-    let field = EarlierReleases.AddedField(path: "training.dropout", value: "0", digestLine: "dropout 0.0")
-    let implied = ["format: 4", "dropout 0.0", "training.dropout: 0", "  dropout: 0"]
-    let used = ["seed 1", "dropout 0.5", "training.dropout: 0.5", "  dropout: 0.5"]
-    #expect(EarlierReleases.withoutImplied(implied + used, by: [field]) == used)
-  }
-
   @Test func aFileGetsTheDefaultsOfTheReleaseThatRanIt() throws {
     let directory = TemporaryDirectory()
     let file = TopologyFile(path: try directory.write(Self.short, to: "job.yaml"))

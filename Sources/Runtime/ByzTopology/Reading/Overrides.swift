@@ -99,6 +99,11 @@ extension Assignment {
   }
 }
 
+/// The paths of the innermost fields that this argument of `--set` names; none if it is invalid.
+package func fieldPaths(namedIn assignment: String) -> [[String]] {
+  (try? Assignment(option: assignment))?.namedPaths ?? []
+}
+
 extension Tree.Entry {
   /// Parses an argument of `--fault`, `NODE=FAULT`, as an entry of the section `faults`.
   init(fault option: String) throws(TopologyError) {

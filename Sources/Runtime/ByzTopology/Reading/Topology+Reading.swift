@@ -23,14 +23,14 @@ extension Topology {
     var tree = try Topology.tree(in: text, of: path)
     let problems = Problems()
     var assigned: [[String]] = []
-    func assume(_ assignments: [String]) throws(TopologyError) {
-      for assignment in assignments {
+    func assumeDefaults() throws(TopologyError) {
+      for assignment in defaults {
         let assumed = try Assignment(option: assignment, from: "the run's field")
         if !tree.holds(assumed.path[...]), !assigned.contains(assumed.path) { try assumed.apply(to: &tree) }
       }
     }
-    // A mapping among the assignments may change a part of an assumed field.
-    try assume(defaults)
+    // A mapping among the assignments may change a part of an assumed field, and `null` may remove its section.
+    try assumeDefaults()
     for option in assignments {
       do {
         let assignment = try Assignment(option: option)
@@ -45,8 +45,7 @@ extension Topology {
       do { faultOptions.append(try Tree.Entry(fault: fault)) } catch { problems.add(error) }
     }
     try problems.throwIfAny()
-    try assume(defaults)
-    if tree.storedFormat != nil { try assume(EarlierReleases.addedFields.map { "\($0.path)=\($0.value)" }) }
+    try assumeDefaults()
     try tree.upgradeStoredFaults()
     let hasStoredLength = tree.storedFormat != nil && !assigned.contains(ProgramDefault.steps.path)
     try self.init(tree, file: path, faultOptions: faultOptions, hasStoredLength: hasStoredLength, isDraft: isDraft)

@@ -149,13 +149,14 @@ extension TopologyTemplate {
         # The default. With workers.byzantine: 0, it is fedavg.
         # aggregation: guarded-mda
       """
+    let comment = program == nil ? "" : "# "
     let ofOthers = """
         steps: 500
         batch: 32
-        # The default. A program with its own optimizer sets the rate there, and this is then a factor on its changes.
+        # A program with its own optimizer sets the next three there. This rate is the default.
         # learning_rate: {initial: 0.5, decay_steps: 300}
-        gradient_clip: 2
-        weight_decay: 1.0e-4
+        \(comment)gradient_clip: 2
+        \(comment)weight_decay: 1.0e-4
         aggregation: guarded-mda
       """
     return appDirectory == nil ? ofOthers : ofApp

@@ -1,6 +1,7 @@
 import ByzSystem
 import ArgumentParser
 import ByzText
+import ByzTopology
 
 package struct FieldOverrides: ParsableArguments {
   @Option(
@@ -16,7 +17,8 @@ package struct FieldOverrides: ParsableArguments {
 
   /// - Throws: `UsageFailure` if an assignment sets `field` or a part of it.
   func refuse(_ field: String, because reason: String) throws {
-    let idle = assignments.first { $0.hasPrefix("\(field).") || $0.hasPrefix("\(field)=") }
+    let path = field.split(separator: ".").map(String.init)
+    let idle = assignments.first { fieldPaths(namedIn: $0).contains { $0.starts(with: path) } }
     try require(idle == nil, "--set \(idle ?? ""): \(reason)")
   }
 }

@@ -106,15 +106,11 @@ package struct TopologyReport {
       """
   }
 
-  /// What all sites learn of each site's data; nil if they compare none.
+  /// What others learn of each site's data; nil if nothing.
   private var dataDisclosure: String? {
-    guard topology.comparesData else { return nil }
-    return """
-      to find mistakes, all sites learn from each site, rounded to about 9 %:
-        the root mean square of each input column, if it is above 1
-        the model's loss on its two worst classes, unless it is well below that of guessing
-        those classes, if that loss is well above it
-      """
+    let lines = topology.disclosures.map { "  \($0.rawValue): \($0.explanation)" }
+    return lines.isEmpty
+      ? nil : (["disclose: beside its updates, others learn from each site"] + lines).joined(separator: "\n")
   }
 
   private func code(listing maxModules: Int) -> String? {
@@ -451,14 +447,12 @@ extension TopologyReport {
   private var schedule: String {
     let training = topology.training
     if topology.leftToProgram.contains(.cooldown) {
-      if topology.model.hasOwnRounds { return "the app's own optimizer has the learning rate" }
-      return "cooldown: half of the run, unless the program has its own optimizer"
+      return "cooldown: half of the run" + (workers.byzantine > 0 ? "" : ", unless the program has its own optimizer")
     }
-    if topology.model.hasOwnOptimizer {
-      return "outer learning rate: \(training.learningRate.initial); the program's own optimizer has the inner one"
-    }
-    let gradients = training.cooldownSteps
-    return "cooldown: " + (gradients == 0 ? "none" : "the last \(gradients) of \(training.gradientCount) gradients")
+    let gradients = topology.protocolConfiguration.training.cooldownSteps == 0 ? 0 : training.cooldownSteps
+    let rate = topology.model.hasOwnOptimizer ? "server learning rate: \(training.learningRate.initial); " : ""
+    return "\(rate)cooldown: "
+      + (gradients == 0 ? "none" : "the last \(gradients) of \(training.gradientCount) gradients")
   }
 
   private var briefCosts: String? {
