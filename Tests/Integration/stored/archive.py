@@ -1,5 +1,6 @@
 """Packs a directory of samples so that it has no secret and no path of this machine, and unpacks it anywhere."""
 
+import functools
 import hashlib
 import io
 import os
@@ -20,14 +21,17 @@ def secret_of(node):
     return hashlib.blake2b(node.encode(), digest_size=20).hexdigest().encode()
 
 
-def record_name(directory):
-    """The name of the file in which an account keeps its record of `directory`."""
-    return hashlib.sha256(os.fsencode(directory)).hexdigest() + ".json"
+def record_name(path):
+    """The name of the file in which an account keeps its record of a directory, or of a topology that it wrote."""
+    if path.is_dir():
+        return hashlib.sha256(os.fsencode(path)).hexdigest() + ".json"
+    return hashlib.sha256(f"file {hashlib.sha256(path.read_bytes()).hexdigest()} {path}".encode()).hexdigest()
 
 
 def pack(top, file, private_paths):
     """Stores all that is in `top`. Each of `private_paths`, which may occur in logs, is replaced by a dummy."""
-    directories = {record_name(path): str(path.relative_to(top)) for path in top.rglob("*") if path.is_dir()}
+    recorded = [path for path in top.rglob("*") if path.is_dir() or path.suffix == ".yaml"]
+    subjects = {record_name(path): str(path.relative_to(top)) for path in recorded}
     # A release's samples are never made again.
     with tarfile.open(file, "x:xz") as archive:
         for path in sorted(top.rglob("*")):
@@ -42,8 +46,8 @@ def pack(top, file, private_paths):
             else:
                 content = without_secrets(path, top, private_paths)
                 entry.size = len(content)
-                if path.name in directories:
-                    entry.pax_headers = {"comment": directories[path.name]}
+                if path.name in subjects:
+                    entry.pax_headers = {"comment": subjects[path.name]}
             archive.addfile(entry, io.BytesIO(content))
 
 
@@ -59,11 +63,18 @@ def without_secrets(path, top, private_paths):
     return bytes(len(content)) if path.name == "secret" else content
 
 
+@functools.cache
+def kinds_in(file):
+    with tarfile.open(file) as archive:
+        return {name for name in archive.getnames() if "/" not in name}
+
+
 def unpack(file, kind, top):
     """Restores the sample `kind` into `top / kind`."""
+    records = {}
     with tarfile.open(file) as archive:
         for entry in archive:
-            if Path(entry.name).parts[0] != kind:
+            if entry.name.partition("/")[0] != kind:
                 continue
             path = top / entry.name
             if entry.issym():
@@ -72,7 +83,9 @@ def unpack(file, kind, top):
                 path.mkdir(entry.mode)
             else:
                 if "comment" in entry.pax_headers:
-                    path = path.with_name(record_name(top / entry.pax_headers["comment"]))
+                    records[path] = top / entry.pax_headers["comment"]
                 content = archive.extractfile(entry).read().replace(TOP, os.fsencode(top))
                 path.write_bytes(content.replace(SECRET, secret_of(path.stem)))
                 path.chmod(entry.mode)
+    for path, subject in records.items():
+        path.rename(path.with_name(record_name(subject)))

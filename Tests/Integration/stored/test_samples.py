@@ -10,9 +10,10 @@ import sys
 import tarfile
 from pathlib import Path
 
+import numpy as np
 import pytest
-from archive import SAMPLES, SECRET, unpack
-from make import NODES, SITE_RUN
+from archive import SAMPLES, SECRET, kinds_in, unpack
+from make import ATTACK, NODES, SITE_RUN
 from user import User
 
 import byzsgd
@@ -23,6 +24,8 @@ RELEASES = sorted(SAMPLES.glob("*.tar.xz"))
 @pytest.fixture(params=RELEASES, ids=lambda file: file.name.split(".")[0])
 def open_sample(request, tmp_path):
     def open_sample(kind):
+        if kind not in kinds_in(request.param):
+            pytest.skip("this sample is older than the kind")
         unpack(request.param, kind, tmp_path)
         return User(tmp_path / kind, Path(sys.executable).with_name("byzsgd"))
 
@@ -32,6 +35,15 @@ def open_sample(request, tmp_path):
 def numbers(file):
     content = file.read_bytes()
     return content[8 + int.from_bytes(content[:8], "little") :]
+
+
+def final_model(user, run="run"):
+    user.run(f"export {run} model.safetensors")
+    return np.frombuffer(numbers(user.home / "model.safetensors"), np.float32)
+
+
+def amounts(statement):
+    return re.findall(r"\d+\.\d+", statement)
 
 
 def assert_reads_as_before(user, run="run", is_collected_anew=False):
@@ -166,8 +178,13 @@ def test_the_state_of_an_optimizer(open_sample):
 def test_a_ledger(open_sample):
     user = open_sample("private")
     assert_reads_as_before(user)
-    amounts = re.compile(r"\d+\.\d+").findall
     assert amounts(user.run("ledger records")) == amounts(user.read("expected/ledger.txt"))
+
+
+def test_ledgers_without_a_limit(open_sample):
+    user = open_sample("unlimited")
+    expected = user.read("expected/default.txt") + user.read("expected/invented.txt")
+    assert amounts(user.run("ledger")) == amounts(expected)
 
 
 def test_a_private_run_spends_more(open_sample):
@@ -186,6 +203,85 @@ def test_a_sweep(open_sample):
     rows = set(user.read("sweep/results.csv").splitlines())
     user.run("sweep grid.yaml --directory sweep")
     assert rows <= {row for file in user.home.glob("sweep/results*.csv") for row in file.read_text().splitlines()}
+
+
+def test_a_search_for_the_worst_attack(open_sample):
+    user = open_sample("attack")
+    expected = user.json("expected/worst-case.json")
+    assert byzsgd.WorstCases(user.home / "attack").summary == expected
+    assert json.loads(user.run(ATTACK))["rules"][0]["worst"]["attack"] == "reversed"
+
+
+def test_a_run_that_was_trained_further(open_sample):
+    user = open_sample("extended")
+    assert_reads_as_before(user)
+    assert_is_certified_as_before(user, "run/topology.yaml")
+    [result] = [path.relative_to(user.home) for path in user.home.glob("run/results/*")]
+    user.run(f"export {result} earlier.safetensors")
+    assert numbers(user.home / "earlier.safetensors") == numbers(user.home / "expected/earlier.safetensors")
+    user.run(f"verify earlier.safetensors {result}/topology.yaml")
+
+
+def test_a_quantized_run(open_sample):
+    user = open_sample("quantized")
+    assert_reads_as_before(user)
+    user.run("resume run --code padded.py")
+    assert_has_continued(user, 120)
+    assert "precision: int2" in user.read("run/topology.yaml")
+    assert final_model(user) == pytest.approx(np.pad([1, -1], (0, 1022)), abs=0.05)
+
+
+def test_a_million_parameters(open_sample):
+    user = open_sample("large")
+    assert_reads_as_before(user)
+    digest = user.json("run/summary.json")["topology_digest"]
+    user.run("resume run")
+    assert_has_continued(user, 40)
+    assert "checkpoint:\n  every: 4\n" in user.read("run/topology.yaml")
+    assert user.json("run/summary.json")["topology_digest"] == digest
+    # This topology leaves the interval to its default.
+    user.run("collect job.yaml run --trusted --run-directory collected")
+    assert user.json("collected/summary.json")["topology_digest"] == digest
+
+
+def test_servers_keep_their_rate_for_a_script_with_an_optimizer(open_sample):
+    user = open_sample("outer_rate")
+    assert_reads_as_before(user)
+    user.run("resume run --code descent.py")
+    assert_has_continued(user, 120)
+    assert list(final_model(user)) == [-120 * 0.5 / 8]
+
+
+def test_a_site_with_frozen_and_local_layers_that_compares_data(open_sample):
+    user = open_sample("fine_tuning_site")
+    assert_reads_as_before(user, SITE_RUN)
+    findings = user.json("expected/status.json")["findings"]
+    assert "oversized_inputs" in findings[0]
+    assert json.loads(user.run(f"status {SITE_RUN} --json"))["findings"] == findings
+    shares = {file: file.read_text() for file in user.home.glob(f"{SITE_RUN}/nodes/*/shares.json")}
+    assert len(shares) == 3
+    digest = user.json(f"{SITE_RUN}/summary.json")["topology_digest"]
+
+    user.run("accept accepted.proposal --launch", at="hospital")
+    assert_has_continued(user, 60, SITE_RUN)
+    summary = user.json(f"{SITE_RUN}/summary.json")
+    assert summary["topology_digest"] == digest
+    assert findings[0] in summary["findings"]
+    assert not any(worker.get("resets") for worker in summary["workers"])
+    assert {file: file.read_text() for file in shares} == shares
+
+
+def test_a_flower_app_remembers_its_state(open_sample):
+    pytest.importorskip("flwr", reason="the tier integrations has Flower")
+    user = open_sample("flower")
+    assert_reads_as_before(user)
+    user.run("resume run --code app")
+    assert_has_continued(user, 40)
+    assert list(final_model(user)) == [sum(range(1, 41))]
+
+
+def test_an_own_topology_needs_no_sandbox(open_sample):
+    open_sample("authored").run("describe job.yaml")
 
 
 @pytest.mark.parametrize("file", RELEASES, ids=lambda file: file.name)

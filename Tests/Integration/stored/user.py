@@ -11,7 +11,7 @@ class User:
     def __init__(self, home, program):
         self.home = Path(home)
         self.program = program
-        self.environment = {**os.environ, "XDG_STATE_HOME": str(home / "account"), "PYTHONDONTWRITEBYTECODE": "1"}
+        self.environment = {**os.environ, "XDG_STATE_HOME": str(home / "account")}
 
     def start(self, command, at="."):
         """Starts the program with the words of `command`, in the subdirectory `at`."""
