@@ -36,7 +36,10 @@ extension WorkloadRun {
     // The result of a simulation must not depend on the speed of its host.
     stepLimitMilliseconds = common == nil ? topology.stepLimitMilliseconds(of: node) : nil
     isReproducible = common != nil && training.privacy == nil
-    let neighbours = topology.neighbours(of: node).filter { $0 != node }.map(\.description)
+    // A proposer must not get a second budget for a site's data by giving that site a second worker.
+    let neighbours = topology.neighbours(of: node).filter {
+      $0 != node && (topology.nodes[node]?.resolvedSite == nil || topology.nodes[$0]?.dataPath != dataPath)
+    }.map(\.description)
     privacy = training.privacy.map { PrivateRun($0, name: topology.name, neighbours: neighbours) }
   }
 

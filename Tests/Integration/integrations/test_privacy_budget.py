@@ -213,13 +213,15 @@ def test_defective_data_are_refused_only_where_no_peer_sees_it(tmp_path, monkeyp
 def spend(directory, run, worker=0, steps=range(10), neighbours=(), is_simulated=False, **settings):
     """Pays for these steps of a run from the default ledger."""
     privacy = {**request(directory / "default", reserve=0.2, **settings), "neighbours": neighbours}
-    state = "" if is_simulated else f"{run}/{worker}"
+    state = "" if is_simulated else f"{run}/nodes/worker-{worker}/program-state"
     account = Account(privacy, f"{run}-{worker}", f"worker-{worker}", 0.1, steps.stop, steps.start, state)
     assert all(account.pay(step) for step in steps)
 
 
 @pytest.mark.parametrize("first", [{"epsilon": 1}, {"noise": 2}])
-@pytest.mark.parametrize("second", [{"epsilon": 1}, {"epsilon": 8}, {"epsilon": 1, "worker": 3}])
+@pytest.mark.parametrize(
+    "second", [{"epsilon": 1}, {"epsilon": 8}, {"epsilon": 1, "worker": 3, "neighbours": ["worker-0"]}]
+)
 def test_the_first_epsilon_limits_the_default_ledger(tmp_path, first, second):
     spend(tmp_path, "first", **first)
     with pytest.raises(BudgetError, match="of the first run"):

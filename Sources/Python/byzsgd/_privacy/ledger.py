@@ -356,10 +356,12 @@ class Account:
         return None
 
     def _excess_over_first_run(self, charge: Charge, outstanding: tuple[Charge, ...]) -> str | None:
-        """As `_excess`. The host's other workers have their own data, so their accounts do not count."""
+        """As `_excess`. The accounts of this run's workers with other data do not count."""
+        run = charge.directory.rpartition("/nodes/")[0]
 
         def counts(each: Charge) -> bool:
-            return bool(each.directory) and each.purpose.rpartition(", ")[2] not in self._neighbours
+            is_neighbour = each.purpose.rpartition(", ")[2] in self._neighbours
+            return bool(each.directory) and not (is_neighbour and each.directory.rpartition("/nodes/")[0] == run)
 
         accounts = list(filter(counts, self.ledger.accounts.values()))
         planned = [*filter(counts, outstanding), charge]
