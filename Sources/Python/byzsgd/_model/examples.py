@@ -132,8 +132,6 @@ class Examples:
                 f"{self.origin}: num_workers={loader.num_workers} has no effect, because this process loads the "
                 "examples itself"
             )
-        if self.collate and loader.collate_fn not in (default_collate, self.collate):
-            raise ProgramError(f"{self.origin}: collate= would replace the collate_fn of its DataLoader; keep only one")
         self.loader = loader
         self.collate = self.collate or (None if loader.collate_fn is default_collate else loader.collate_fn)
         return loader.dataset

@@ -214,8 +214,8 @@ def matching(
     for name, default in defaults.items():
         if name in withheld:
             raise ProgramError(f"{label} never gets '{name}', which is a parameter of the fault; rename yours")
-        # A default suggests another meaning of the name. ByzFL's classes have f=0, and mean the fact.
-        has_own_value = default is not None and default is not inspect.Parameter.empty
+        # A default suggests another meaning of the name, except in the usual f=0, and in ByzFL's classes.
+        has_own_value = default is not None and default is not inspect.Parameter.empty and name != "f"
         if has_own_value and name in facts and name not in parameters and not label.startswith(f"{MODULE}:"):
             raise ProgramError(
                 f"{label} has a default for '{name}', the name of a value of the run; rename the parameter, or remove "

@@ -42,7 +42,8 @@ class Inputs:
             path = os.path.realpath(path)
         if path.endswith(f".{sys.implementation.cache_tag}.pyc") and "/__pycache__/" in path:
             path = importlib.util.source_from_cache(path)
-        if path in self._known or f"{path}/".startswith(self._unlisted) or "-packages/" in path:
+        is_unlisted = f"{path}/".startswith(self._unlisted) and not path.startswith("/dev/shm/") or "-packages/" in path
+        if path in self._known or is_unlisted and event != "byzsgd.path":
             return
         self._known.add(path)
         if event != "open" or not arguments[2] & (os.O_TRUNC | os.O_EXCL | os.O_WRONLY):

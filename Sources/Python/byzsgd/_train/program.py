@@ -7,10 +7,12 @@ from dataclasses import dataclass
 from typing import Any
 
 import torch
+from torch.utils.data import default_collate
 
 from .._data.names import Names
 from .._errors import USE_JOIN, ProgramError
 from .._model.calls import arity
+from .._model.examples import Examples
 from .._model.layout import as_module
 from .._model.tensors import describe
 
@@ -65,8 +67,13 @@ class Program:
             raise ProgramError(f"loss= must be an object, not the class {name}: write {name}()")
         if self.scheduler and not self.optimizer:
             raise ProgramError("scheduler= needs optimizer=")
+
+    def check_use(self, examples: Examples) -> None:
+        """Refuses arguments that would have no effect on a new run with these training examples."""
         if self.metrics and not (self.test or self.validate):
             raise ProgramError("metrics= needs test= or validate=, the examples on which they are measured")
+        if examples.loader and examples.loader.collate_fn not in (default_collate, examples.collate):
+            raise ProgramError(f"{examples.origin}: collate= would replace the collate_fn of its DataLoader; keep one")
 
     def make_model(self) -> torch.nn.Module:
         return require_module(self.model())

@@ -226,6 +226,8 @@ class Training:
     def begin_worker(self, request: GradientRequest) -> WorkerState:
         if not request.privacy:
             examples = self.examples_of(request.worker, "data")
+            if request.begins_run:
+                self.program.check_use(examples)
             examples.public = examples.public or self.public_examples(request, examples)
             return WorkerState(Runtime(self.network_of(request.worker.index), request), examples)
         # Opacus takes long to import.
@@ -245,6 +247,7 @@ class Training:
         network = self.network_of(request.worker.index)
         use_threads(request.threads)
         if request.begins_run and not request.draw:
+            self.program.check_use(examples)
             # Private training changes no buffer.
             buffers = SiteBuffers(network, request.parameters)
             buffers.begin_training()
