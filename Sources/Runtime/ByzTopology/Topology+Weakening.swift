@@ -13,7 +13,8 @@ extension Topology {
     let rows = privacyChanges(since: previous) + (isAttackable ? defenceChanges(since: previous) : [])
     // A default that follows the length of the run is no choice of the user.
     let fitted = continuedFields
-    return rows.filter { $0.isWeaker && !fitted.contains("\($0.field)=null") }.map(\.field).filter { field in
+    let weaker = rows.filter { $0.isWeaker && !fitted.contains("\($0.field)=null") }.map(\.field)
+    return Set(weaker).sorted().filter { field in
       let path = field.split(separator: ".").map(String.init)
       return !named.contains { $0.starts(with: path) || $0.count > 1 && path.starts(with: $0) }
     }
@@ -24,6 +25,7 @@ extension Topology {
     let rows = [
       ("disclose", !added.isDisjoint(with: Disclosure.measurements)),
       ("training.balance", added.contains(.classShares)),
+      ("training.aggregation", added.contains(.exampleCount)),
       ("security", previous.exposureWarnings.isEmpty && !exposureWarnings.isEmpty),
     ]
     guard let old = previous.training.privacy else { return rows }
@@ -32,8 +34,11 @@ extension Topology {
       ("training.privacy.epsilon", new.epsilon ?? .infinity > old.epsilon ?? .infinity),
       ("training.privacy.noise", new.noise ?? 0 < old.noise ?? 0),
       ("training.privacy.delta", new.delta > old.delta),
-      // With the same noise, a larger sample spends more.
+      // With the same noise, larger samples and more of them spend more.
       ("training.batch", new.noise != nil && training.batch > previous.training.batch),
+      ("training.steps", new.noise != nil && training.steps > previous.training.steps),
+      ("training.local_steps", new.noise != nil && training.localSteps > previous.training.localSteps),
+      ("training.privacy.reserve", new.noise != nil && new.reserve > old.reserve),
     ]
   }
 

@@ -34,7 +34,8 @@ package struct ProposalReview {
     let changes = try proposal.changes(since: previous)
     memberChanges = try changedLines(from: confirmed, to: proposal.memberLines())
     if let previous {
-      alarms = changes.filter { line in Self.guardedFields.contains(where: line.dropFirst(2).hasPrefix) }
+      let guarded = Self.guardedFields + topology.weakenedFields(since: previous.topology, unlessNamedIn: [])
+      alarms = changes.filter { line in guarded.contains(where: line.dropFirst(2).hasPrefix) }
       if topology.code().contains(where: { $0.field == "training.aggregation" }), previous.program != proposal.program {
         alarms.append("  the aggregation rule is part of the program, which has changed")
       }

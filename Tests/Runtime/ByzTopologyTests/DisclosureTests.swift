@@ -36,6 +36,13 @@ import Testing
     #expect(problems.joined().contains("needs \(needed)"))
   }
 
+  @Test func aListAlsoHoldsForARunOfAnEarlierRelease() throws {
+    let kept = try read(["format=5"]).keptFields
+    #expect(throws: (any Error).self) {
+      try Topology(yaml: Examples.documented + "disclose: []", file: "job.yaml", assuming: kept)
+    }
+  }
+
   @Test func aStoredListFollowsTheRuleButNeverGainsMeasurements() throws {
     let stored = try read(["faults={}", "workers={count: 2, byzantine: 0}"]).yaml
     let grown = try Examples.read(stored, set: ["workers.count=4", "training.aggregation=fedavg"])

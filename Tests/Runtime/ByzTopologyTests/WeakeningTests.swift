@@ -45,6 +45,13 @@ import Testing
     #expect(try weakened(by: ["workers={count: 6, byzantine: 0}"], naming: []) == ["workers.byzantine"])
   }
 
+  @Test(arguments: ["training.batch=99", "training.steps=200", "training.local_steps=2", "training.privacy.reserve=9"])
+  func withAStatedNoiseMoreWorkMustBeNamed(change: String) throws {
+    let previous = try Examples.read(Self.text, set: ["training.privacy={epsilon: null, noise: 2}"])
+    let next = try Examples.read(previous.yaml, set: [change])
+    #expect(next.weakenedFields(since: previous, unlessNamedIn: []) == [String(change.prefix { $0 != "=" })])
+  }
+
   @Test func moreDisclosuresMustBeNamed() throws {
     let previous = try Examples.read(Examples.documented, set: ["disclose=[]"])
     let weakened = try Examples.read(Examples.documented).weakenedFields(since: previous, unlessNamedIn: [])

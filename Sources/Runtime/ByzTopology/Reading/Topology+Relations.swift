@@ -30,7 +30,7 @@ extension Topology {
     try root.problems.throwIfAny()
     self.faults = faults.specifications
     completeDefaults(omittedIn: root)
-    completeDisclosures(citing: root["disclose"], isStored: root["format"].value != nil)
+    completeDisclosures(citing: root["disclose"], isStored: root["format"].value?.origin.isOption == false)
     if knowsSteps { faults.check(steps: training.steps, includingFile: !hasStoredLength) }
     if let problem = privacyProblem { section["privacy"].report(problem) }
     if let problem = filterProblem { root["protocol"].report(problem) }

@@ -54,7 +54,9 @@ package struct StoppedRun {
       topology.nodes[$0] == NodePlacement(publicKey: topology.publicKeys[$0]) && keys.holdsSecretKey(of: "\($0)")
     }
     let getsNewKeys = record == nil && topology.areVectorsSigned && areListedForOwnKeys
-    let setsCount = assignments.contains { $0.hasPrefix("workers.count=") || $0.hasPrefix("workers=") }
+    let setsCount = assignments.flatMap(fieldPaths(namedIn:)).contains {
+      [["workers"], ["workers", "count"]].contains($0)
+    }
     let dropsList = setsCount && getsNewKeys && !topology.quorums.workers.hasGaps
     // That topology always states all fields, even those with their default.
     return topology.continuedFields + (dropsList ? ["security=none", "workers.nodes=null"] : []) + assignments

@@ -131,7 +131,7 @@ package struct NodeStart {
     if let own = try checkingUsage({ try directory.ownTopology(of: node) }) {
       // The terms of a site decide alone. A new proposal may have dropped an optional field.
       if keys.isOfSite { return try read(assuming: []) { $0.termLines == own.termLines } }
-      let continued = try read(assuming: own.keptFields + ["format=\(own.format)"])
+      let continued = try read(assuming: ["format=\(own.format)"] + own.keptFields)
       if let fresh = try? read(assuming: []).0, fresh.digest != continued.0.digest, !quiet {
         let options = continued.0.assignments(beyond: fresh).map { "--set \($0.shellQuoted)" }.joined(separator: " ")
         note("omitted fields keep the values with which the run began; a node without its files needs \(options)")
