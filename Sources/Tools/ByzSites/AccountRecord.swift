@@ -1,3 +1,4 @@
+import ByzPrograms
 import ByzRunStore
 import ByzSystem
 import ByzText
@@ -37,7 +38,7 @@ extension AccountRecord {
 
 /// The record of a key directory of `byzsgd accept`.
 struct OwnKeys: AccountRecord {
-  static let kind = "keys"
+  static let kind = Authorship.recordsOfSite
   /// Those whose secret keys were made or adopted there.
   var publicKeys: Set<String> = []
   /// The value of the terms that were accepted last.

@@ -11,7 +11,7 @@ import Foundation
 
 extension RunLaunch {
   func runOverSSH() throws -> Int32 {
-    var topology = try prepareTopology().topology
+    let topology = try prepareTopology().topology
     topology.model.release()
     let remoteHosts = try checkingUsage(of: topologyPath, topology.hosts)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(topologyPath): \(problem)") }
@@ -25,8 +25,6 @@ extension RunLaunch {
     if options.hosts.keys == nil && topology.security == .curve { try checkDefaultKeys(of: topology) }
     let keys = try options.hosts.readKeys(of: topology, at: topologyPath)
     try checkAuthor(of: topology)
-    // The user has launched that run with the program's whole directory, in which no file needed naming.
-    if previous?.directory.isOfEarlierRelease == true { topology.launch.files = topology.launch.files ?? ["."] }
     let upload = try makeUpload(of: topology, over: .ssh)
     if options.hosts.dryRun {
       let directory = RunDirectory.shown(options.hosts.keyDirectory(for: topologyPath).path)

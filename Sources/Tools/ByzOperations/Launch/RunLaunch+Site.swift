@@ -32,8 +32,13 @@ extension RunLaunch {
 
   private func checkIDIsNew(in topology: Topology, for nodes: [NodeID], _ keys: KeyDirectory) throws {
     for node in nodes {
+      let records = keys.signingRecords(of: "\(node)")
       try require(
-        !RestartRecord.mayHaveSigned(in: keys.signingRecords(of: "\(node)"), run: topology.digestText),
+        !topology.areVectorsSigned || isDirectory(records) || !keys.hasMarkOfRecords("\(node)"),
+        "the signing records \(records) are missing, so \(node) cannot tell a new run from one that it has signed. "
+          + "For a new run, make a new key. To rejoin a run, make an empty directory in their place")
+      try require(
+        !RestartRecord.mayHaveSigned(in: records, run: topology.digestText),
         "\(node) has already signed vectors of the run \(topology.runName), and signing its steps again would look "
           + "like an attack. Restore runs/\(topology.runName), or ask for a proposal with another name")
     }
