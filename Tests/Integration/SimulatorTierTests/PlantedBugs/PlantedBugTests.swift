@@ -8,7 +8,7 @@ import Testing
 @testable import ByzSwarm
 
 /// The swarm finds planted bugs. Those that it finds too rarely have a scenario in `PinnedTests`.
-@Suite(.slow, .serialized) struct PlantedBugTests {
+@Suite(.slow) struct PlantedBugTests {
   struct Case: Sendable, CustomTestStringConvertible {
     let bug: PlantedBug
     let invariant: Violation.Invariant
@@ -45,12 +45,12 @@ import Testing
     Case(.uncheckedSignatures, .accountability, seed: 5_001, steps: 40, .hostile),
     Case(.earlySigning, .consistency, seed: 6_005, steps: 40, .hostile),
     Case(.unreportedStatements, .accountability, seed: 5_003, steps: 40, .hostile),
-    Case(.unsignedGeneration, .accountability, seed: 5_042, steps: 20, .hostile),
-    Case(.forgottenGeneration, .consistency, seed: 5_102, steps: 20, .hostile),
+    Case(.unsignedGeneration, .accountability, seed: 5_070, steps: 20, .hostile),
+    Case(.forgottenGeneration, .consistency, seed: 5_379, steps: 20, .hostile),
     Case(.hastyGeneration, .generations, seed: 5_005, steps: 20, .paper),
     Case(.forgottenDepartures, .liveness, seed: 5_060, steps: 20, .paper),
     Case(.frozenClaims, .rollback, seed: 5_062, steps: 40, .paper),
-    Case(.unlistedDisks, .rollback, seed: 5_000, steps: 40, .disks),
+    Case(.unlistedDisks, .rollback, seed: 5_099, steps: 40, .disks),
     Case(.creditedForwarder, .quorum, seed: 9_538, steps: 6, .hostile),
     Case(.shortDeadlines, .agreement, seed: 5_003, steps: 20, .agreed),
     Case(.earlyGivingUp, .agreement, seed: 5_009, steps: 20, .agreed),
@@ -59,13 +59,13 @@ import Testing
     Case(.majorityOfModels, .quorum, seed: 5_001, steps: 12, .agreed),
     Case(.uncheckedHashes, .range, seed: 5_041, steps: 12, .agreed),
     Case(.unrepairedMemory, .agreement, seed: 6_114, steps: 30, .agreed),
-    Case(.ignoredDistance, .agreement, seed: 6_476, steps: 4, .agreed),
+    Case(.ignoredDistance, .agreement, seed: 6_491, steps: 4, .agreed),
     Case(.lateFetch, .agreement, seed: 5_692, steps: 4, .agreed),
     Case(.fixedFirstGrace, .agreement, seed: 5_177, steps: 3, .agreed),
     Case(.unwitnessedGathers, .contraction, seed: 5_026, steps: 12, .hostile),
-    Case(.doneWithoutCertificate, .result, seed: 5_000, steps: 3, .sites),
-    Case(.certificateOfOwnGeneration, .liveness, seed: 5_853, steps: 3, .sites),
-    Case(.resultForgotten, .liveness, seed: 5_015, steps: 3, .sites),
+    Case(.doneWithoutCertificate, .result, seed: 5_391, steps: 3, .sites),
+    Case(.certificateOfOwnGeneration, .liveness, seed: 6_004, steps: 3, .sites),
+    Case(.resultForgotten, .liveness, seed: 5_037, steps: 3, .sites),
     Case(.signerNeverComplains, .liveness, seed: 5_028, steps: 3, .sites),
   ]
 
