@@ -15,7 +15,8 @@ import Testing
   private static let digest = "c55a36decd5ec342f2b1fd6a77794a3d5945c51bdaee9f700e2bb827962eba96"
 
   private func topology(_ assignments: [String] = []) throws -> Topology {
-    try TopologyFile(path: "\(Self.directory)/topology.yaml").read(overriding: assignments)
+    try TopologyFile(path: "\(Self.directory)/topology.yaml").read(
+      overriding: assignments, assuming: EarlierReleases.unmarked)
   }
 
   private func check(in topology: Topology) -> CertificateCheck {

@@ -15,7 +15,7 @@ import Testing
       ([], "[input_sizes, misfits, class_shares]"), (["disclose=[]"], "[]"), (["disclose=[misfits]"], "[misfits]"),
       (["training.aggregation=fedavg"], "[input_sizes, misfits, example_count]"),
       (["faults={}", "workers={count: 2, byzantine: 0}"], "[]"),
-      ([program, "training.privacy={clip: 1, epsilon: 1}", "disclose=[misfits]"], "[]"),
+      ([program, "data=null", "training.privacy={clip: 1, epsilon: 1}", "disclose=[misfits]"], "[]"),
     ] as [([String], String)]) func theTermsListWhatIsDisclosed(assignments: [String], list: String) throws
   {
     let topology = try read(assignments)

@@ -26,7 +26,7 @@ struct Mistake: CustomTestStringConvertible {
       1, "zebra: 1",
       """
       zebra: unknown key; known keys: format, name, run_id, seed, model, data, initial_model, training, protocol, \
-      security, servers, workers, quorum, checkpoint, faults, launch, simulation
+      security, disclose, servers, workers, quorum, checkpoint, faults, launch, simulation
       """
     ),
     Mistake(

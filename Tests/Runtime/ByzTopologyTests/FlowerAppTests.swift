@@ -44,10 +44,10 @@ import Testing
 
   @Test func theTermsCoverTheCommandsOfScripts() throws {
     let model = #"model={flower: app, server: -m parts.server, client: "client.py --name 'site {index}'"}"#
-    let topology = try read(model)
+    let topology = try read("model=null", model)
     #expect(topology.code()[0].source.mainNames == ["parts/server.py", "client.py"])
     #expect(try Topology(yaml: topology.yaml, file: path) == topology)
-    #expect(try read(model, "model.client=client.py --name all").termLines != topology.termLines)
+    #expect(try read("model=null", model, "model.client=client.py --name all").termLines != topology.termLines)
   }
 
   @Test(arguments: [
@@ -55,7 +55,7 @@ import Testing
     ("..", "own/client.py", false),
   ]) func scriptsNeedTheSameConsentAsOtherFiles(app: String, script: String, mayRun: Bool) throws {
     for name in ["own", "own/app", "own/app/deeper"] { try directory.write("", to: "\(name)/client.py") }
-    let topology = try read("model={flower: \(app), server: \(script)}")
+    let topology = try read("model=null", "model={flower: \(app), server: \(script)}")
     #expect(((try? CodeConsent(beside: path).permit(topology, from: path)) != nil) == mayRun)
   }
 

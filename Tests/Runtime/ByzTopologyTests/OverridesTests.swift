@@ -64,7 +64,8 @@ import Testing
     }
     #expect(try read().settings.retryMilliseconds == retry)
     #expect(try read(["quorum.retry_ms=9"]).settings.retryMilliseconds == 9)
-    #expect(try read(["quorum={grace_ms: 2}"]).settings.retryMilliseconds == 7)
+    #expect(try read(["quorum={grace_ms: 2}"]).settings.retryMilliseconds == retry)
+    #expect(try read(["quorum=null"]).settings.retryMilliseconds == 7)
   }
 
   @Test func theLastOneCounts() throws {

@@ -11,15 +11,15 @@ import Testing
     """
 
   @Test(arguments: [
-    (["training.privacy={epsilon: 3}"], "training.privacy.clip: missing"),
-    (["training.privacy={clip: 1}"], "training.privacy.epsilon: missing"),
+    (["training.privacy.clip=null"], "training.privacy.clip: missing"),
+    (["training.privacy.epsilon=null"], "training.privacy.epsilon: missing"),
     (["training.privacy.noise=2"], "training.privacy.noise: follows from epsilon; give only one of them"),
     (["training.privacy.clip=1e-30"], "training.privacy.clip: must be a number from 1e-6 to 1e6"),
     (["training.privacy.delta=0"], "training.privacy.delta: must be a number from 1e-12 to 0.1"),
     (["training.privacy.epsilon=.nan"], "training.privacy.epsilon: must be a number from 0.05 to 500"),
     (["model={analytic: quadratic, dimension: 2}"], "needs a PyTorch program"),
     (["model.step_limit_ms=5000"], "cannot be combined with step_limit_ms"),
-    (["workers={nodes: [{id: worker-0, step_limit_ms: 5000}]}"], "cannot be combined with step_limit_ms"),
+    (["workers={byzantine: 0, nodes: [{id: worker-0, step_limit_ms: 5000}]}"], "cannot be combined with step_limit_ms"),
     (["model.loop=own", "model.optimizer=own"], "a script with byzsgd.join can use Opacus itself"),
     (["protocol=synchronous"], "private batches never repeat"),
   ])

@@ -30,7 +30,7 @@ import Testing
   /// These lines in this order; there may be others, of fields that the example does not need.
   @Test func severalNodesHaveOneFault() throws {
     let topology = try Examples.read(
-      Examples.documented, set: ["faults={worker-1-3: zero, worker-2: none, server-4: reversed}"],
+      Examples.documented, set: ["faults={}", "faults={worker-1-3: zero, worker-2: none, server-4: reversed}"],
       faults: ["worker-3=nan"])
     #expect(
       topology.faults.mapValues(\.description) == [.server(4): "reversed", .worker(1): "zero", .worker(3): "nan"])

@@ -57,7 +57,8 @@ import Testing
     let problem = try #require(Examples.problems(Self.minimal, set: [model]).first)
     #expect(problem.contains("protocol: the filters of a synchronous run check "))
     // Usually, only the running program says what it has.
-    let described = try Examples.read(Self.minimal, set: [model, "protocol=paper", "servers={count: 1}"]).model
+    let described = try Examples.read(Self.minimal, set: [model, "protocol=paper", "servers={count: 1, byzantine: 0}"])
+      .model
     let topology = try Examples.read(Self.minimal)
     let error = #expect(throws: TopologyError.self) { try topology.described(by: described) }
     #expect(error?.description.contains("the filters of a synchronous run") == true)

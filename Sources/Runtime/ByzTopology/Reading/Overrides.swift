@@ -12,6 +12,9 @@ struct Assignment: Sendable {
 extension Assignment {
   private static let maxPathDepth = 8
 
+  /// The keys of which a mapping has only one, so that naming one removes the other.
+  private static let alternatives = ["count": "nodes", "nodes": "count", "epsilon": "noise", "noise": "epsilon"]
+
   /// The fields whose value can be short for a mapping with one key, and that key.
   private static let shortForms = [
     "training.momentum": "coefficient", "training.learning_rate": "initial",
@@ -61,8 +64,8 @@ extension Assignment {
       return try tree.set(path[...], to: value)
     }
     if tree.value(at: path[...])?.entries == nil { try tree.set(path[...], to: old) }
-    // These two keys are alternative ways to give the members.
-    for (key, other) in [("count", "nodes"), ("nodes", "count")] where value.holds([key]) && old.holds([other]) {
+    let hasAlternatives = [["servers"], ["workers"], ["training", "privacy"]].contains(path)
+    for (key, other) in Self.alternatives where hasAlternatives && value.holds([key]) && old.holds([other]) {
       try tree.set((path + [other])[...], to: Tree(content: .scalar("", isPlain: true), origin: value.origin))
     }
     for part in parts { try part.apply(to: &tree) }
@@ -73,7 +76,7 @@ extension Assignment {
     return Tree(content: .mapping([Tree.Entry(key: key, origin: old.origin, value: old)]), origin: old.origin)
   }
 
-  /// Whether the mapping names a model, a rule, a partition or a fault to which the keys of `old` do not belong.
+  /// Whether the mapping names a model, its tensors, a rule, a partition or a fault to which the keys of `old` do not belong.
   private func namesOtherThing(than old: Tree) -> Bool {
     switch path.joined(separator: ".") {
     case "model":
@@ -81,7 +84,7 @@ extension Assignment {
         value.holds([$0]) && value.value(at: [$0])?.text != old.value(at: [$0])?.text
       }
     case "training.aggregation": !old.holds(["rule"]) || !(value.holds(["rule"]) || value.holds(["before"]))
-    case "data.partition": true
+    case "model.tensors", "model.statistics", "model.frozen", "data.partition": true
     default: path.count == 2 && path[0] == "faults"
     }
   }
