@@ -22,10 +22,9 @@ package enum Authorship {
   }
 
   /// Whether this account has accepted a proposal. It then has data to protect, and gets files from partners.
-  package static var isSite: Bool { isDirectory("\(stateDirectory)/\(recordsOfSite)") }
+  package static var isSite: Bool { access(siteFile, F_OK) == 0 }
 
-  /// The subdirectory of `stateDirectory` in which `accept` keeps its records.
-  package static let recordsOfSite = "keys"
+  package static func recordSite() { create(siteFile) }
 
   static func recordChoice(of file: CodeFile, in path: String) { record(fact(of: file, in: path)) }
 
@@ -59,12 +58,16 @@ package enum Authorship {
     return (["code \(realPath(file.path))", realPath(path)] + arguments).joined(separator: "\n")
   }
 
+  private static var siteFile: String { "\(stateDirectory)/site" }
+
   private static func file(of fact: String) -> String { "\(stateDirectory)/own/\(sha256(of: fact).hexadecimal)" }
 
   private static func isRecorded(_ fact: String) -> Bool { access(file(of: fact), F_OK) == 0 }
 
-  private static func record(_ fact: String) {
-    _ = makeDirectories(parentDirectory(of: file(of: fact)))
-    try? Data().write(to: URL(filePath: file(of: fact)))
+  private static func record(_ fact: String) { create(file(of: fact)) }
+
+  private static func create(_ file: String) {
+    _ = makeDirectories(parentDirectory(of: file))
+    try? Data().write(to: URL(filePath: file))
   }
 }

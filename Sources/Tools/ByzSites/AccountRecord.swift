@@ -1,4 +1,3 @@
-import ByzPrograms
 import ByzRunStore
 import ByzSystem
 import ByzText
@@ -38,7 +37,7 @@ extension AccountRecord {
 
 /// The record of a key directory of `byzsgd accept`.
 struct OwnKeys: AccountRecord {
-  static let kind = Authorship.recordsOfSite
+  static let kind = "keys"
   /// Those whose secret keys were made or adopted there.
   var publicKeys: Set<String> = []
   /// The value of the terms that were accepted last.

@@ -129,6 +129,7 @@ struct AcceptCommand: Command {
       try say(membership.tryProgram(of: topology, from: file, admission))
     }
     let publicKeys = try checkingUsage { try membership.accept(proposal, as: topology) }
+    Authorship.recordSite()
     try admission.storeGrants()
     if let publicKeys {
       try say(["send \(RunDirectory.shown(publicKeys)) to the proposer; the secret keys stay here"])
