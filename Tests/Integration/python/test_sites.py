@@ -510,7 +510,7 @@ def test_loose_files_are_sandboxed_also_if_a_command_ignores_their_hosts(loose):
 
 
 def test_a_copy_of_an_accepted_program_is_sandboxed(loose, site):
-    loose.write_program("print('sandboxed:', 'BYZSGD_IN_SANDBOX' in os.environ)")
+    loose.write_program("print('sandboxed:', 'BYZSGD_IN_SANDBOX' in os.environ)", "task.worker and task.worker.path")
     site.accept()
     elsewhere = Directory(site.home, "elsewhere")
     shutil.copytree(site.path / "program-1", elsewhere.path / "copy")
