@@ -4,10 +4,10 @@ extension EarlierReleases {
   /// The last format in which servers did not record their proven bound.
   private static let lastFormatWithoutBound = 5
 
-  /// The bound that the release which stored `topology` as `text` had proven; nil if that is unknown, as after a later
+  /// The bound that the release which stored `topology` had proven; nil if that is unknown, as after a later
   /// release has collected the run. Only the default rule's bound has changed between releases.
-  package static func varianceToNorm(of topology: Topology, storedAs text: String) -> Double? {
-    let format = text.prefixMatch(of: /format: (\d+)/).flatMap { Int($0.1) } ?? unmarkedFormat
+  package static func varianceToNorm(of topology: Topology) -> Double? {
+    let format = topology.format
     guard format <= lastFormatWithoutBound else { return nil }
     guard topology.aggregation.rule.name == "guarded-mda" else { return topology.varianceToNorm }
     guard topology.aggregation.preAggregations.isEmpty else { return nil }

@@ -32,10 +32,11 @@ import Testing
     #expect(ReportPage([try fixture.history()]).points.filter { $0.of == "bound" }.map(\.y) == [0.125, 0.125])
   }
 
-  @Test(arguments: [("name: old", 0.7071), ("format: 5", 0.6027), ("format: 6", nil)] as [(String, Double?)])
-  func aRunWithoutABoundHasThatOfItsRelease(text: String, expected: Double?) throws {
+  @Test(arguments: [(4, 0.7071), (5, 0.6027), (6, nil)] as [(Int, Double?)])
+  func aRunWithoutABoundHasThatOfItsRelease(format: Int, expected: Double?) throws {
     let yaml = "model: {analytic: quadratic}\nservers: {count: 1}\nworkers: {count: 4, byzantine: 1}"
-    let bound = try EarlierReleases.varianceToNorm(of: Topology(yaml: yaml, file: "old.yaml"), storedAs: text)
+    let stored = try Topology(yaml: yaml, file: "old.yaml").with { $0.format = format }
+    let bound = EarlierReleases.varianceToNorm(of: stored)
     #expect(bound.map { ($0 * 1e4).rounded() / 1e4 } == expected)
   }
 

@@ -150,6 +150,11 @@ package struct RunHistory: Sendable {
     return min(claim, nodes.values.map(\.continuedAt).sorted()[(nodes.count - 1) / 2])
   }
 
+  /// The `Topology.varianceToNorm` of the release that has made the run; nil if that is unknown.
+  package var varianceToNorm: Double? {
+    median(of: honestServers.compactMap(\.history.provenBound)) ?? EarlierReleases.varianceToNorm(of: topology)
+  }
+
   package var hasCurves: Bool { step > 0 || honestServers.contains { !$0.history.evaluations.values.isEmpty } }
 
   /// False for a site that runs only workers.
