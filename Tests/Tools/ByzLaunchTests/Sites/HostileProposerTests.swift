@@ -112,6 +112,7 @@ import Testing
     "faults": "faults={worker-1: reversed}",
     "launch.python": "launch.python=/tmp/python3",
     "launch.environment": "launch.environment=[TOKEN]",
+    "launch.files": "launch.files=[patients.csv]",
     "simulation.gradient_ms": "simulation.gradient_ms=7",
     "nodes.data": "workers.nodes.1.data=/home",
     "nodes.proxy": "workers.nodes.1.proxy=socks5://gamma:1",
