@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: byzsgd-joint-run-b6c4fb4d-042fc458
+  name: byzsgd-joint-run-b6c4fb4d-12653cd2
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha}
 immutable: true
 data:
@@ -183,7 +183,7 @@ spec:
       volumes:
       - name: topology
         configMap:
-          name: byzsgd-joint-run-b6c4fb4d-042fc458
+          name: byzsgd-joint-run-b6c4fb4d-12653cd2
           items:
           - {key: program..helper.py, path: program/helper.py}
           - {key: program..program.py, path: program/program.py}
@@ -290,7 +290,7 @@ spec:
       volumes:
       - name: topology
         configMap:
-          name: byzsgd-joint-run-b6c4fb4d-042fc458
+          name: byzsgd-joint-run-b6c4fb4d-12653cd2
           items:
           - {key: program..helper.py, path: program/helper.py}
           - {key: program..program.py, path: program/program.py}
