@@ -65,3 +65,7 @@ class NodeWithData:
     def path(self) -> str:
         sys.audit("byzsgd.path", f"{self._path}/{ASKED}")
         return self._path
+
+    @path.setter
+    def path(self, path: str) -> None:
+        self._path = path

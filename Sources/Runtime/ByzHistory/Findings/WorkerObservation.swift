@@ -59,10 +59,12 @@ struct WorkerObservation {
     return pace
   }
 
-  /// Whether the rule used it less than a quarter as often as the median worker, whatever the cause is.
+  /// Whether the rule used less than a quarter of its momentums, and far fewer than of others, whatever the cause is.
   var isHardlyUsed: Bool {
-    steps >= Self.minSteps && own.used < usual.used / 4
-      && Self.isFar(own.used, below: usual.used, in: Double(steps) * arrived)
+    let momentums = Double(steps) * arrived
+    // A rule that leaves out most workers does so by chance, too, so it needs more steps.
+    let isUnusual = usual.used > 0.5 && momentums >= 5 || Self.isFar(own.used, below: usual.used, in: momentums)
+    return own.used < 0.25 && isUnusual
   }
 
   private var isLeftOut: Bool {

@@ -86,7 +86,9 @@ package struct ModelExport {
   }
 
   private func localState() throws -> (state: String, step: Int)? {
-    try localWorker.map { (state: try directory.makeProgramState(of: $0, isKept: true), step: model.step) }
+    guard let localWorker else { return nil }
+    if model.topology.hasLocalLayers { try directory.checkLocalLayersAreKept(of: localWorker) }
+    return (state: try directory.makeProgramState(of: localWorker, isKept: true), step: model.step)
   }
 
   private func startProgram() throws -> PythonModel {
