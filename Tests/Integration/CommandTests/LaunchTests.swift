@@ -139,7 +139,8 @@ import Testing
     let errors = Pipe()
     shell.executableURL = URL(filePath: "/bin/sh")
     let quadratic = "\(Repository.root)/topologies/quadratic.yaml"
-    shell.arguments = ["-c", "'\(Program.path)' launch '\(quadratic)' --quiet --run-directory '\(files.path)' >&-"]
+    let launch = "'\(Program.path)' launch '\(quadratic)' --set training.steps=5 --run-directory '\(files.path)'"
+    shell.arguments = ["-c", "\(launch) --quiet >&-"]
     shell.standardError = errors
     try shell.run()
     let text = String(decoding: try errors.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)

@@ -40,16 +40,22 @@ import Testing
 
   /// The end of its terminal does not end a run that was started with nohup.
   @Test func nohupProtectsARun() throws {
+    // The delay makes the run outlast its first line of progress, on any processor.
+    let topology = try directory.write(
+      """
+      model: {analytic: quadratic}
+      training: {steps: 200}
+      servers: {count: 1}
+      workers: {count: 1}
+      faults: {worker-0: "slow:ms=20"}
+      """, to: "topology.yaml")
     let run = try Running(
-      [
-        "-c", "trap '' HUP; exec \"$0\" \"$@\"", Program.path, "launch", "\(Repository.root)/topologies/quadratic.yaml",
-        "--set",
-        "training.steps=800", "--run-directory", files.path,
-      ], program: "/bin/sh")
+      ["-c", "trap '' HUP; exec \"$0\" \"$@\"", Program.path, "launch", topology, "--run-directory", files.path],
+      program: "/bin/sh")
     #expect(run.waitsForSteps())
     kill(run.process.processIdentifier, SIGHUP)
     let result = try run.wait()
-    #expect(try result.status == 0 && files.summary().steps == 800, "\(result)")
+    #expect(try result.status == 0 && files.summary().steps == 200, "\(result)")
   }
 
   /// A service is restarted with its host, even after the run. Its result must be kept.

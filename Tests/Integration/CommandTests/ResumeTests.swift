@@ -103,10 +103,10 @@ import Testing
     let shorter = try resume("--set", "training.steps=10")
     #expect(shorter.status == 64 && shorter.errors.contains("has already reached step"), "\(shorter.errors)")
 
-    let result = try resume("--set", "training.steps=\(common + 500)")
+    let result = try resume("--set", "training.steps=\(common + 200)")
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
-    #expect(summary.outcome == .completed && summary.lost.isEmpty && summary.steps == common + 500)
+    #expect(summary.outcome == .completed && summary.lost.isEmpty && summary.steps == common + 200)
     #expect(summary.servers.allSatisfy { $0.restarts == 0 } && summary.workers.allSatisfy { $0.restarts == 0 })
     #expect(!FileManager.default.fileExists(atPath: unfinished))
     let resumed = try #require(try resumedStep(of: "server-0"))

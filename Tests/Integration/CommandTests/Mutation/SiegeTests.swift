@@ -27,6 +27,8 @@ import Testing
       data: {dataset: mnist, path: "\(Repository.root)/Datasets/mnist"}
       training: {steps: \(steps), gradient_clip: 2, weight_decay: 1.0e-4}
       protocol: paper
+      # Servers may never hear that the attackers are done, and would then wait for ten minutes.
+      quorum: {linger_ms: 20000}
       """
     let victims = try Victims(job, fault: fault)
     let campaign = try isBesieged ? Campaign(Campaign.Settings("siege"), against: victims, from: 0, maxOpen: 40) : nil
