@@ -4,7 +4,7 @@
 # shellcheck source=scripts/shell/program.sh
 source "$(dirname "${BASH_SOURCE[0]}")/program.sh"
 # Short, because the paths of sockets can have at most 107 characters.
-work=$(mktemp -d /tmp/byzsgd-hosts-XXXXXX)
+work=$(mktemp -d --tmpdir byzsgd-hosts-XXXXXX)
 
 # Commands to run at the end, the newest first.
 undoing=()
