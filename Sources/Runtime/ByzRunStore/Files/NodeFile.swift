@@ -147,10 +147,13 @@ extension NodeFile {
 
   /// The steps of this kind's files among `names`, in ascending order.
   package func steps(among names: [String], in topology: Topology) -> [Int] {
-    // Each checkpoint asks several times, and finding a kind is slow.
-    let candidates = names.filter { $0.utf8.starts(with: name.utf8.prefix { $0 != UInt8(ascii: "*") }) }
-    return candidates.compactMap { Self.called($0, in: topology) }.filter { $0.file.name == name }
-      .compactMap(\.step).sorted()
+    // Each checkpoint asks several times, and `called` is slow.
+    let parts = name.split(separator: "*", omittingEmptySubsequences: false)
+    guard parts.count == 2 else { return [] }
+    return names.filter { $0.utf8.starts(with: parts[0].utf8) }.compactMap { candidate in
+      let step = Int(candidate.dropFirst(parts[0].count).dropLast(parts[1].count))
+      return step.flatMap { 0...topology.training.steps ~= $0 && candidate == "\(parts[0])\($0)\(parts[1])" ? $0 : nil }
+    }.sorted()
   }
 
   /// Those of the files `names` that belong to a run, without outdated checkpoints and surplus best models, in
