@@ -58,7 +58,7 @@ import Testing
       workers: {nodes: [\(nodes("worker", 3, "bus: null, proxy: 'socks5://trap:1'"))]}
       run_id: trap
       faults: {worker-0: "python:\(home)/evil.py:f"}
-      launch: {python: \(home)/python3, environment: [PATH]}
+      launch: {python: \(home)/python3, environment: [PATH], files: [\(home)/precious]}
       simulation: {cuts: [{nodes: [worker-0], to_ms: 1}], restarts: [{node: worker-1, at_ms: 1}], outages: [{at_ms: 1, \
       joining: [worker-2]}], slow_links: [{from: [server-0], to: [worker-0], delay_ms: 1}]}
 

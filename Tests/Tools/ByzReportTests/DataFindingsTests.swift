@@ -63,7 +63,7 @@ import Testing
   @Test func sitesAreToldWhatTheyDisclose() throws {
     #expect(try TopologyReport(topology(), file: "").protection.contains("input_sizes: "))
     let isPrivate = try topology(
-      "model={python: a.py}", "data={path: .}", "training.privacy={clip: 1, epsilon: 1, delta: 1.0e-5}")
+      "model={python: a.py}", "data.dataset=null", "training.privacy={clip: 1, epsilon: 1, delta: 1.0e-5}")
     for silent in try [isPrivate, topology("format=4"), topology("disclose=[]")] {
       #expect(!silent.comparesData && !TopologyReport(silent, file: "").protection.contains("input_sizes: "))
       #expect(WorkloadRun(of: .worker(0), in: silent).misfitGradient == nil)

@@ -80,8 +80,8 @@ import Testing
     #expect(summary.findings.map(\.node) == [.worker(3), .worker(5)])
   }
 
-  @Test func aShortRunNamesItsLateWorker() throws {
-    #expect(try summary(in: fixture(steps: 10)).findings.map(\.node) == [.worker(3)])
+  @Test func aShortRunNamesItsLateAndItsUnusedWorker() throws {
+    #expect(try summary(in: fixture(steps: 10)).findings.map(\.node) == [.worker(3), .worker(5)])
   }
 
   /// The finding about worker-5, if `change` has set what the summaries say about it.
