@@ -64,7 +64,7 @@ package struct SealedProgram {
     let others = names.filter { !["py", "toml", "md"].contains($0.fileExtension) }.map(\.sanitized)
     if others.isEmpty { return lookAlikeWarnings }
     return lookAlikeWarnings + [
-      "the program's directory also has \(shortList(others)). All sites have these files, so none may be private. "
+      "the program's directory also has \(shortList(others)). All sites get these files, so none may be private. "
         + "Make sure that the program does not read them in place of your data"
     ]
   }

@@ -1,4 +1,5 @@
 import ByzModels
+import ByzProtocol
 import ByzReport
 import ByzSystem
 import ByzText
@@ -36,6 +37,9 @@ package struct ProposalReview {
     if let previous {
       let guarded = Self.guardedFields + topology.weakenedFields(since: previous.topology, unlessNamedIn: [])
       alarms = changes.filter { line in guarded.contains(where: line.dropFirst(2).hasPrefix) }
+      if topology.training.cooldownShare < previous.topology.training.cooldownShare / 2 {
+        alarms.append("  the cooldown covers a much smaller share of the run")
+      }
       if topology.code().contains(where: { $0.field == "training.aggregation" }), previous.program != proposal.program {
         alarms.append("  the aggregation rule is part of the program, which has changed")
       }
@@ -83,6 +87,11 @@ package struct ProposalReview {
   private static func warnings(about proposal: Proposal) -> [String] {
     let topology = proposal.topology
     var warnings = topology.toleranceWarnings
+    if topology.format < Topology.formatVersion {
+      warnings.append(
+        "it has the format of an earlier release, whose terms do not list what sites disclose, and in which a "
+          + "program's own optimizer gets no cooldown; for a new run, ask for a topology without the field format")
+    }
     let linger = topology.settings.lingerMilliseconds
     if linger < 60_000 {
       warnings.append("quorum.linger_ms is only \(linger), so a site that reboots may not get the final model")
@@ -96,6 +105,10 @@ package struct ProposalReview {
     }
     return warnings
   }
+}
+
+extension TrainingParameters {
+  fileprivate var cooldownShare: Double { Double(cooldownSteps) / Double(gradientCount) }
 }
 
 extension Proposal {

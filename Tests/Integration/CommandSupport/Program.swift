@@ -84,8 +84,8 @@ struct RunFiles {
   func summary() throws -> RunSummary { try decode(RunSummary.self, "\(path)/summary.json") }
 
   /// The run's report, as HTML.
-  func report() throws -> String {
-    _ = try Program.run("report", path, "--output", "\(path).html")
+  func report(_ options: String...) throws -> String {
+    _ = try Running(["report", path, "--output", "\(path).html"] + options).wait()
     return try String(contentsOfFile: "\(path).html", encoding: .utf8)
   }
 

@@ -140,7 +140,8 @@ import Testing
     let result = try launch(failingWith: "raise \(error)", times: 100).wait()
     #expect(try firstTrouble(in: result.errors).contains(Regex("^worker-1 .*\(error)")), "\(result)")
     #expect(FileManager.default.contents(atPath: directory["attempts"])?.count == attempts)
-    #expect(try files.report().contains(Regex("worker-1 was down[^<]*\(error)")))
+    #expect(try files.report("--quote-program").contains(Regex("worker-1 was down[^<]*\(error)")))
+    #expect(try !files.report().contains(error))
   }
 
   /// The program answers only after its node has been paused for longer than the limit.

@@ -48,7 +48,10 @@ import Testing
 
   /// Each of four workers has two of the ten digits, so no digit has more than f holders.
   @Test func aSiteHearsOfItsScarceClassesBeforeTheSummary() throws {
-    let nodes = ["faults={}", "servers={count: 1}", "workers={count: 4}", "data.partition=classes:count=2"]
+    let nodes = [
+      "faults={}", "servers={count: 1, byzantine: 0}", "workers={count: 4, byzantine: 1}",
+      "data.partition=classes:count=2",
+    ]
     let options = (nodes + ["training.steps=30"]).flatMap { ["--set", $0] } + ["--run-directory", files.path]
     let result = try Running(["launch", "\(Repository.root)/topologies/mnist.yaml"] + options).wait()
     #expect(result.errors.contains("warning: worker-0: classes of the sites: too few have the class"), "\(result)")

@@ -1,5 +1,7 @@
 import ByzMetrics
+import ByzOperations
 import ByzRunStore
+import ByzTopology
 import Foundation
 import TestSupport
 import Testing
@@ -58,6 +60,15 @@ import Testing
       #expect(
         late.status == 64 && late.errors.contains("the other nodes have already completed the run"), "\(late.errors)")
     }
+  }
+
+  @Test(arguments: ["training.privacy={clip: 1, epsilon: 1}", "format=5"])
+  func sitesRefuseAContinuationThatWouldMisstateTheRun(change: String) throws {
+    let text = "model: {python: a.py, tensors: {w: [2]}}\nservers: {count: 1}\nworkers: {count: 1}"
+    let first = try Topology(yaml: text, file: "job.yaml")
+    let next = try Topology(yaml: text, file: "job.yaml", overriding: [change])
+    try checkContinuation(ofSites: first, to: first)
+    #expect(throws: (any Error).self) { try checkContinuation(ofSites: first, to: next) }
   }
 
   @Test func anOlderFileCannotWeakenTheDefence() throws {

@@ -64,7 +64,8 @@ import Testing
   @Test func jobsOnTheSameHostsUseDifferentPorts() throws {
     let listener = try #require(listen(at: "\(network).1", port: 10_000 + 16 * 12))
     defer { close(listener) }
-    let small = ["--set", "servers={count: 1}", "--set", "workers={count: 1}", "--set", "faults={}"]
+    let small = ["servers={count: 1, byzantine: 0}", "workers={count: 1, byzantine: 0}", "faults={}"]
+      .flatMap { ["--set", $0] }
     let command =
       ["launch", quadratic, "--over", "slurm", "--hosts", "1", "--srun", "--gres=gpu:1 '--comment=a b'"] + small
     let first = try start(command + ["--set", "training.steps=100000000", "--set", "model.dimension=1000000"], job: 10)
@@ -104,7 +105,8 @@ import Testing
   @Test func aHostWithoutAKnownAddressIsReachedByName() throws {
     try addProgram("scontrol", #"[ "$2" = hostnames ] && echo localhost"#)
     let result = try launch(
-      inAllocation: true, "--port", "\(freePorts(1)[0])", "--set", "servers={count: 1}", "--set", "faults={}")
+      inAllocation: true, "--port", "\(freePorts(1)[0])", "--set", "servers={count: 1, byzantine: 0}", "--set",
+      "faults={}")
     #expect(result.status == 0, "\(result.errors)")
   }
 

@@ -69,7 +69,7 @@ import Testing
     #expect(Set(attacked.gradients.values) == [Self.steps])
   }
 
-  @Test(arguments: ["{count: 4, byzantine: 1}", "{count: 1}"])
+  @Test(arguments: ["{count: 4, byzantine: 1}", "{count: 1, byzantine: 0}"])
   func aGenerationLeavesOutNoDelayedScript(servers: String) throws {
     let delay = "simulation.cuts=[{nodes: [worker-0], from_ms: 4500, to_ms: 200000}]"
     let attacked = try run("servers=\(servers)", Self.scripts, delay, faults: ["worker-3=complain"])

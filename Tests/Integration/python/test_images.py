@@ -102,7 +102,8 @@ def test_augmentation_moves_each_image_in_training_only(mirrors, columns):
 
 
 def test_a_run_on_cifar100(cifar100):
-    fields = f"data.path={cifar100}", "training.steps=2", "servers={count: 1}", "workers={count: 2}", "faults={}"
+    fields = f"data.path={cifar100}", "training.steps=2", "faults={}"
+    fields += "servers={count: 1, byzantine: 0}", "workers={count: 2, byzantine: 0}"
     program = Path(sys.executable).with_name("byzsgd")
     command = [program, "simulate", EXAMPLE / "images.yaml", "--json", *(f"--set={field}" for field in fields)]
     command += ["--", "--dataset", "cifar100", "--network", "small-resnet", "--augment"]

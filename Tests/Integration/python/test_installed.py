@@ -154,7 +154,7 @@ pathlib.Path(run.file("saved")).write_text(str(epoch))
 @pytest.mark.parametrize("command", ["simulate", "launch"])
 def test_scripts_come_to_their_end_when_the_run_stops(command):
     pathlib.Path("program.py").write_text(STOPPING)
-    pathlib.Path("two.yaml").write_text(TWO_SITES)
+    pathlib.Path("two.yaml").write_text(TWO_SITES.replace(", learning_rate: 1", ""))
     output = subprocess.run([COMMAND, command, "two.yaml"], capture_output=True, text=True).stdout
     assert output.startswith("stopped")
     assert " ".join(output.split()).count("the script's loops end early") == 1

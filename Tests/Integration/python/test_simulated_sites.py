@@ -13,7 +13,7 @@ from test_installed import COMMAND, as_a_user, output_of  # noqa: F401 (a fixtur
 
 TOPOLOGY = """
 model: {python: program.py}
-training: {steps: 4, evaluate_every: 2}
+training: {steps: 4, evaluate_every: 2, cooldown_steps: 0}
 servers:
   byzantine: 1
   nodes:

@@ -44,7 +44,7 @@ import Testing
 
   @Test func theTwoRatesExcludeEachOther() {
     let problems = Examples.problems(Self.own, set: ["training={learning_rate: 1, server_learning_rate: 1}"])
-    #expect(problems.joined().contains("give either this or"))
+    #expect(problems.joined().contains("the run has server_learning_rate"))
   }
 
   /// Launchers write all fields. Real runs don't warn about the section `simulation`.

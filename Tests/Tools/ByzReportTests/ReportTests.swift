@@ -32,6 +32,12 @@ import Testing
     #expect(ReportPage([try fixture.history()]).points.filter { $0.of == "bound" }.map(\.y) == [0.125, 0.125])
   }
 
+  @Test func oneServerCannotClaimABound() throws {
+    let fixture = try TemporaryRunDirectory.withAttackers()
+    try fixture.write([.started(at: 100), .proven(bound: 9)], of: .server(0))
+    #expect(try fixture.history().varianceToNorm == nil)
+  }
+
   @Test(arguments: [(4, 0.7071), (5, 0.6027), (6, nil)] as [(Int, Double?)])
   func aRunWithoutABoundHasThatOfItsRelease(format: Int, expected: Double?) throws {
     let yaml = "model: {analytic: quadratic}\nservers: {count: 1}\nworkers: {count: 4, byzantine: 1}"

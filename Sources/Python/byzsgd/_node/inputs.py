@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import fcntl
-import importlib.util
 import os
+import re
 import sys
 import sysconfig
 from typing import Any
@@ -40,8 +40,8 @@ class Inputs:
         path = os.path.abspath(os.fsdecode(arguments[0]))
         if path.startswith(self._copies):
             path = os.path.realpath(path)
-        if path.endswith(f".{sys.implementation.cache_tag}.pyc") and "/__pycache__/" in path:
-            path = importlib.util.source_from_cache(path)
+        # A module's compiled file stands for its source.
+        path = re.sub(rf"/__pycache__/([^/]+)\.{sys.implementation.cache_tag}\.pyc$", r"/\1.py", path)
         is_unlisted = f"{path}/".startswith(self._unlisted) and not path.startswith("/dev/shm/") or "-packages/" in path
         if path in self._known or is_unlisted and event != "byzsgd.path":
             return

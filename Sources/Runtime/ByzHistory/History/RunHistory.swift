@@ -152,7 +152,11 @@ package struct RunHistory: Sendable {
 
   /// The `Topology.varianceToNorm` of the release that has made the run; nil if that is unknown.
   package var varianceToNorm: Double? {
-    median(of: honestServers.compactMap(\.history.provenBound)) ?? EarlierReleases.varianceToNorm(of: topology)
+    let claims = honestServers.compactMap(\.history.provenBound)
+    // A site's run has only its own servers' records.
+    let liars = site == nil ? topology.quorums.servers.byzantine : 0
+    return claims.first { claim in claims.count { $0 == claim } > liars }
+      ?? EarlierReleases.varianceToNorm(of: topology)
   }
 
   package var hasCurves: Bool { step > 0 || honestServers.contains { !$0.history.evaluations.values.isEmpty } }

@@ -70,7 +70,7 @@ extension Topology {
     }
     if training.isServerRate, hasServerRateField {
       section.refuse(
-        ["learning_rate"], "give either this or, for a program with its own optimizer, server_learning_rate")
+        ["learning_rate"], "the run has server_learning_rate, since its program has an optimizer; set that instead")
     }
     if protocolKind != .agreed, training.precision != .float32 {
       section["precision"].report("the protocol \(protocolKind) sends only float32; set training.precision to that")

@@ -87,6 +87,9 @@ struct ProposeCommand: Command {
       note((["the changes since the earlier proposal:"] + lines.map(\.sanitized)).joined(separator: "\n"))
     }
     if let previous {
+      try require(
+        !proposal.changes(since: previous).isEmpty,
+        "nothing differs from the earlier proposal; to train further, add --set training.steps=...")
       try Continuation(from: previous.topology, to: proposal.topology).checkProtection(naming: fields.assignments)
     }
     try OutputFile(path: path).write(Data(proposal.bytes))

@@ -22,13 +22,26 @@ package struct Continuation {
     return try changedLines(from: lines(previous), to: lines(next))
   }
 
-  /// - Parameter assignments: the user's arguments of `--set`.
-  /// - Throws: `UsageFailure` if the run would be protected less than the user knows.
-  package func checkProtection(naming assignments: [String]) throws {
+  /// - Throws: `UsageFailure` if the new settings would claim more than holds for the run, or escape its checks.
+  func checkConsistency() throws {
     try require(
       previous.training.privacy != nil || next.training.privacy == nil,
       "training.privacy: the run's steps so far had no noise, so no epsilon would hold for it. Start a new run, with "
         + "an export of this one as initial_model if its data are public")
+    try require(
+      next.format == Topology.formatVersion || previous.format < Topology.formatVersion,
+      "format: a run cannot return to that of an earlier release; leave the field out")
+  }
+
+  /// - Parameter assignments: the user's arguments of `--set`.
+  /// - Throws: `UsageFailure` if the run would be shorter, or protected less, than the user knows.
+  package func checkProtection(naming assignments: [String]) throws {
+    try checkConsistency()
+    try require(
+      next.training.steps >= previous.training.steps
+        || assignments.flatMap(fieldPaths(namedIn:)).contains(["training", "steps"]),
+      "the topology has \(next.training.steps) steps, but the run has \(previous.training.steps); state its length "
+        + "with --set training.steps=...")
     let weakened = next.weakenedFields(since: previous, unlessNamedIn: assignments)
     try require(
       weakened.isEmpty,

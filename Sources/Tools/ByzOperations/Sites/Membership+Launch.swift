@@ -62,4 +62,5 @@ package func checkContinuation(ofSites previous: Topology, to next: Topology) th
     ? MemberChange(from: previous, to: next, usesHosts: false, isOfOneSite: true)?.problem
     : "its seed and the shapes of its model must stay the same"
   try require(problem == nil, "the run \(previous.runName) cannot continue like this: \(problem ?? "")")
+  try Continuation(from: previous, to: next).checkConsistency()
 }

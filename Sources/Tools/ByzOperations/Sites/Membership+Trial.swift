@@ -24,7 +24,12 @@ extension Membership {
     defer { topology.model.release() }
     let hasBegun = unpacked.runID.map { isDirectory("\(directory)/runs/\($0)") } ?? false
     let errors = Preflight.errors(of: nodes, in: topology, isResuming: hasBegun)
-    guard errors.isEmpty else { throw Failure(description: errors.joined(separator: "\n")) }
+    let caution =
+      "If this error is about your examples, then staying away, or telling others of it, reveals that outside of the "
+      + "epsilon. Repair your data, or join with --no-trial, and such examples count as 0"
+    guard errors.isEmpty else {
+      throw Failure(description: (errors + (topology.training.privacy == nil ? [] : [caution])).joined(separator: "\n"))
+    }
     _ = try survey(topology, at: nodes)
     topology.model.release()
 

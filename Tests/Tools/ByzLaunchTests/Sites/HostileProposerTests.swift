@@ -85,6 +85,17 @@ import Testing
     #expect(try consortium.review(weaker).alarms.contains(line))
   }
 
+  @Test func dilutesTheCooldown() throws {
+    let longer = try consortium.propose("second", setting: ["training={steps: 500, cooldown_steps: 2}"])
+    #expect(try consortium.review(longer).alarms.contains("  the cooldown covers a much smaller share of the run"))
+  }
+
+  @Test func choosesAnEarlierFormat() throws {
+    let review = try consortium.review(consortium.propose("second", setting: ["format=5"]))
+    #expect(review.alarms.contains("+ format: 5"))
+    #expect(review.lines.contains { $0.contains("the format of an earlier release") })
+  }
+
   @Test func dropsTheAgreement() throws {
     let trusting = try consortium.propose("second", setting: ["servers.byzantine=0", "protocol=paper"])
     #expect(try consortium.review(trusting).alarms.contains("+ protocol: paper"))
