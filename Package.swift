@@ -68,7 +68,8 @@ let machines = rules + ["ByzSchema", "ByzProtocol"]
 let training = machines + ["ByzSystem", "CProcess", "ByzVectorStore", "ByzModels", "ByzPythonBridge", "ByzAdversary"]
 let runs =
   training + [
-    "ByzCrypto", "ByzTransport", "ByzTopology", "ByzPrograms", "ByzMetrics", "ByzRunStore", "ByzHistory", logging,
+    "ByzCrypto", "ByzTransport", "ByzTopology", "ByzGrid", "ByzPrograms", "ByzMetrics", "ByzRunStore", "ByzHistory",
+    logging,
   ]
 let runtime = runs + ["ByzNode", "ByzSimulation"]
 let tools = runtime + ["ByzReport", "ByzSites", "ByzLaunch", "ByzSweep", "ByzOperations"]
@@ -106,7 +107,8 @@ let modules: [Target] = [
     "Sources/Runtime/ByzTransport", .hot,
     uses: machines + ["ByzCrypto", "ByzSystem", "ByzVectorStore", "CProcess", "CZeroMQ"]),
   module("Sources/Runtime/ByzTopology", .cold, uses: training + ["ByzCrypto", "CSodium", "Yams"]),
-  module("Sources/Runtime/ByzPrograms", .cold, uses: training + ["ByzCrypto", "ByzTopology"]),
+  module("Sources/Runtime/ByzGrid", .cold, uses: training + ["ByzTopology"]),
+  module("Sources/Runtime/ByzPrograms", .cold, uses: training + ["ByzCrypto", "ByzGrid", "ByzTopology"]),
   module("Sources/Runtime/ByzMetrics", .hot, uses: machines + ["ByzModels", "ByzSystem", logging]),
   module(
     "Sources/Runtime/ByzRunStore", .cold,

@@ -8,6 +8,7 @@
 import ByzTopology
 import ByzAdversary
 import ByzAggregation
+import ByzGrid
 import ByzModels
 import ByzNumerics
 import ByzProtocol

@@ -1,7 +1,6 @@
 // ByzTopology turns the YAML file that describes a run into a checked value, and back. `TopologyFile` reads the file
 // and applies the overrides of the command line. The result is a `Topology`, whose extensions derive what follows from
-// it, such as its digest and the failures that it tolerates. A `Grid` is a topology with values to vary, for a sweep.
-// The JSON Schema and the reference of all fields are generated here, too.
+// it, such as its digest and the failures that it tolerates. The JSON Schema of all fields is generated here, too.
 //
 // A `Topology` is valid and does no input or output. Its file may come from an attacker, so reading it executes no code
 // that it names. `CodeConsent` decides which Python files may run.

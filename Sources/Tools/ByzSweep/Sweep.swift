@@ -8,6 +8,7 @@
 // (`SweptCode`), which their ids cover, so a result is not reused after these files have changed. Nor is it after a
 // change of any other file that its program has read (`ProgramInputs`).
 
+import ByzGrid
 import ByzPythonBridge
 import ByzRunStore
 import ByzSystem

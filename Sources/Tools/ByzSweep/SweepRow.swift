@@ -1,3 +1,4 @@
+import ByzGrid
 import ByzHistory
 import ByzNumerics
 import ByzReport

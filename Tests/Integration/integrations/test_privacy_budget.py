@@ -9,7 +9,7 @@ import numpy as np
 import opacus
 import pytest
 import torch
-from test_privacy import PROGRAM, Failed, charged, classifier, private_node, request, site  # noqa: F401 (`site` is a fixture)
+from test_privacy import PROGRAM, Failed, charged, classifier, private_node, request, site  # noqa: F401 (a fixture)
 from torch import nn
 from torch.nn import functional
 

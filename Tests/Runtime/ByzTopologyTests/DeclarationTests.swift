@@ -3,6 +3,7 @@ import ByzSchema
 import Foundation
 import Testing
 
+@testable import ByzGrid
 @testable import ByzTopology
 
 @Suite struct DeclarationTests {

@@ -5,6 +5,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzGrid
 @testable import ByzTopology
 
 @Suite struct GridTests {

@@ -1,3 +1,4 @@
+import ByzGrid
 import Testing
 
 @testable import ByzTopology

@@ -1,3 +1,4 @@
+import ByzGrid
 import ByzSchema
 import ByzText
 import ByzTopology

@@ -95,7 +95,8 @@ def start(
         if name == "rules":
             value = [arguments.spelled(rule) for rule in ([value] if isinstance(value, str) else value)]
         if name == "sandbox" and value is False:
-            name, value = "no_sandbox", True
+            name = "no_sandbox"
+            value = True
         arguments.add(name, value)
     if isinstance(source, dict):
         source = arguments.text({"name": kind, **source}) + "\n"

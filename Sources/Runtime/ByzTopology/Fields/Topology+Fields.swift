@@ -128,7 +128,7 @@ extension Topology {
 }
 
 extension Form<String> {
-  static var runName: Form {
+  package static var runName: Form {
     .text { $0.text() }.checked { name, field in RunName.problem(of: name).map(field.report) }
   }
 }

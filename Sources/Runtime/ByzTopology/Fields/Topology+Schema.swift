@@ -14,7 +14,7 @@ extension Topology {
 
 extension JSONValue {
   /// This schema as a document of its own.
-  func titled(_ title: String) -> JSONValue {
+  package func titled(_ title: String) -> JSONValue {
     let head: JSONValue = ["$schema": "https://json-schema.org/draft/2020-12/schema", "title": .text(title)]
     return .object(head.members + members)
   }

@@ -2,11 +2,17 @@ import ByzProtocol
 import ByzSchema
 
 /// A field's value from the command line or a grid, applied to the tree before all checks.
-struct Assignment: Sendable {
-  let path: [String]
-  let value: Tree
+package struct Assignment: Sendable {
+  package let path: [String]
+  package let value: Tree
   /// Whether a mapping changes only the keys that it names, as in `--set`. In a grid's file, it is the whole value.
-  var merges = false
+  private let merges: Bool
+
+  package init(path: [String], value: Tree, merges: Bool = false) {
+    self.path = path
+    self.value = value
+    self.merges = merges
+  }
 }
 
 extension Assignment {
@@ -22,7 +28,7 @@ extension Assignment {
   ]
 
   /// Parses an argument of `--set`, `FIELD=VALUE`. The value is YAML. Errors name `source` as its origin.
-  init(option assignment: String, from source: String = "--set") throws(TopologyError) {
+  package init(option assignment: String, from source: String = "--set") throws(TopologyError) {
     let origin = Origin.option(source, assignment)
     let parts = assignment.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
     guard parts.count == 2, let path = Assignment.path(spelled: parts[0]) else {
@@ -39,7 +45,7 @@ extension Assignment {
   }
 
   /// Splits `text` at dots; nil if it is no valid path.
-  static func path(spelled text: Substring) -> [String]? {
+  package static func path(spelled text: Substring) -> [String]? {
     let path = text.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
     return path.contains("") || path.count > maxPathDepth ? nil : path
   }
@@ -52,7 +58,7 @@ extension Assignment {
     (value.entries ?? []).map { Assignment(path: path + [$0.key], value: $0.value, merges: merges) }
   }
 
-  func apply(to tree: inout Tree) throws(TopologyError) {
+  package func apply(to tree: inout Tree) throws(TopologyError) {
     let old = tree.value(at: path[...])
     guard merges, !parts.isEmpty, let old = old.map(longForm), old.entries != nil, !namesOtherThing(than: old) else {
       if path == ["training"], !merges, old?.holds(["privacy"]) == true,
@@ -76,7 +82,8 @@ extension Assignment {
     return Tree(content: .mapping([Tree.Entry(key: key, origin: old.origin, value: old)]), origin: old.origin)
   }
 
-  /// Whether the mapping names a model, its tensors, a rule, a partition or a fault to which the keys of `old` do not belong.
+  /// Whether the mapping names a model, its tensors, a rule, a partition or a fault to which the keys of `old` do
+  /// not belong.
   private func namesOtherThing(than old: Tree) -> Bool {
     switch path.joined(separator: ".") {
     case "model":
@@ -90,7 +97,7 @@ extension Assignment {
   }
 
   /// Whether this assignment overwrites `earlier` completely.
-  func replaces(_ earlier: Assignment) -> Bool {
+  package func replaces(_ earlier: Assignment) -> Bool {
     if earlier.path.starts(with: path) { return true }
     guard let nodes = faultyNodes, let others = earlier.faultyNodes else { return false }
     return nodes.isSuperset(of: others)

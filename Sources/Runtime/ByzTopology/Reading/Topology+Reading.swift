@@ -51,7 +51,7 @@ extension Topology {
     try self.init(tree, file: path, faultOptions: faultOptions, hasStoredLength: hasStoredLength, isDraft: isDraft)
   }
 
-  static func tree(in text: String, of path: String) throws(TopologyError) -> Tree {
+  package static func tree(in text: String, of path: String) throws(TopologyError) -> Tree {
     guard let tree = try Tree.parse(text, origin: { .line($0, of: path) }), !tree.isNull else {
       throw Origin.line(1, of: path).error(
         "the file is empty; see Documentation/reference/topology.md for an example")
@@ -68,7 +68,7 @@ extension Topology {
   /// Reads a topology from its tree. `path` resolves relative paths.
   ///
   /// - Parameter hasStoredLength: whether a run has had these steps. Its faults may then lie beyond its end.
-  init(
+  package init(
     _ tree: Tree, file path: String, faultOptions: [Tree.Entry] = [], hasStoredLength: Bool = false,
     isDraft: Bool = false
   )

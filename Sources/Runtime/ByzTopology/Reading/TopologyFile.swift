@@ -51,7 +51,7 @@ package struct TopologyFile {
   }
 
   /// The file's name without extension, with '-' for invalid characters.
-  var defaultName: String {
+  package var defaultName: String {
     let file = path.pathNames.last ?? ""
     let stem = file.lastIndex(of: ".").map { $0 > file.startIndex ? file[..<$0] : file[...] } ?? file[...]
     let name = stem.map { RunName.isPermitted($0) ? $0 : "-" }.drop { $0 == "." || $0 == "-" }.prefix(RunName.maxLength)

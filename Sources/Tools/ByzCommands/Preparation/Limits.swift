@@ -1,3 +1,4 @@
+import ByzGrid
 import ByzOperations
 import ByzSites
 import ByzPrograms

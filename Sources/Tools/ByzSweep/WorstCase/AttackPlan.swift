@@ -1,3 +1,4 @@
+import ByzGrid
 import ByzPrograms
 import ByzModels
 import ByzProtocol

@@ -1,4 +1,5 @@
 import ByzCrypto
+import ByzGrid
 import ByzReport
 import ByzSchema
 import Foundation

@@ -1,5 +1,6 @@
 import ByzSchema
 import ByzText
+import ByzTopology
 
 extension Grid {
   /// Reading and checking so many combinations takes seconds.

@@ -1,5 +1,6 @@
 import ByzSchema
 import ByzText
+import ByzTopology
 
 extension Field {
   func assignments() -> [Assignment] {

@@ -1,4 +1,9 @@
+// ByzGrid reads the file of a sweep. A `Grid` is a topology with values to vary, and each of its combinations is a
+// `Topology` that has passed all checks. Like a topology, a grid may come from an attacker, so reading it executes no
+// code.
+
 import ByzSchema
+import ByzTopology
 
 /// Many runs of one topology, with every combination of some values.
 ///

@@ -1,4 +1,5 @@
 import ByzSchema
+import ByzTopology
 
 extension Grid {
   /// A grid whose axes only label combinations that the caller makes. The first axis is across the table.

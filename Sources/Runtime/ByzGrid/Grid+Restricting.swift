@@ -1,5 +1,6 @@
 import ByzSchema
 import ByzText
+import ByzTopology
 
 extension [Grid.Axis] {
   /// The axes with only the values that `--only` selects.

@@ -1,5 +1,6 @@
 import ByzSchema
 import ByzText
+import ByzTopology
 
 extension [Grid.Axis] {
   /// Reports settings and options without an effect, since an axis sets the same field later.

@@ -1,4 +1,5 @@
 import ByzSchema
+import ByzTopology
 
 extension Grid {
   package static var schema: JSONValue {
