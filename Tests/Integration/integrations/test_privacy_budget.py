@@ -237,12 +237,13 @@ def test_simulations_and_other_workers_of_the_host_leave_the_default_limit_alone
     spend(tmp_path, "after", is_simulated=True)
 
 
-def test_only_a_stated_epsilon_raises_the_default_limit(tmp_path):
+def test_the_first_run_can_continue_beyond_the_default_limit(tmp_path):
     spend(tmp_path / "a", "first", epsilon=1)
     spend(tmp_path / "a", "first", steps=range(10, 20), epsilon=3)
     spend(tmp_path / "b", "first", noise=2)
-    with pytest.raises(BudgetError, match="set a limit"):
-        spend(tmp_path / "b", "first", steps=range(10, 20), noise=2)
+    spend(tmp_path / "b", "first", steps=range(10, 20), noise=2)
+    with pytest.raises(BudgetError, match="of the first run"):
+        spend(tmp_path / "b", "second", noise=2)
 
 
 def test_runs_in_a_ledger_of_version_1_continue_and_new_ones_are_limited(tmp_path):

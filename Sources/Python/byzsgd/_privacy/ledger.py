@@ -314,15 +314,6 @@ class Account:
             self.total = self.ledger.spent(self.delta)
             last = self.ledger.accounts.get(key)
             is_continued = last and (last.rate, last.noise, last.planned) == (rate, self.noise, planned)
-            if (
-                directory
-                and last
-                and last.epsilon
-                and "epsilon" not in settings
-                and self.ledger.is_limited_by_first_run
-            ):
-                # More steps with the same noise are no choice of a higher epsilon.
-                self._limit = last.epsilon
             if not (is_continued and last and last.version < VERSION):
                 self._terms = dataclasses.replace(self._terms, version=VERSION, epsilon=self._limit, delta=self.delta)
             remaining = max(1, planned - position)
@@ -348,7 +339,7 @@ class Account:
         if not accounting.epsilon(cost, self.delta) <= self._limit:
             return (
                 f"the run's epsilon of {self._limit:.3g}, with repeated and earlier steps; to spend more, resume the "
-                "run with a higher training.privacy.epsilon, or if it states its noise, set a limit with byzsgd ledger"
+                "run with a higher training.privacy.epsilon"
             )
         # A simulation sends nothing. A run that has begun with version 1 has not had this limit, and may end.
         if charge.directory and charge.version == VERSION and ledger.is_limited_by_first_run:
