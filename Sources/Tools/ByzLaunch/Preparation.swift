@@ -33,7 +33,7 @@ extension CodeConsent {
     }
     // A single node uses one process for everything.
     let model = running.model(of: nodes.count == 1 ? nodes[0] : nil)
-    // Nodes that start on their own would each find their own names and frozen tensors, which nobody compares.
+    // Nodes that start on their own would each find their own names and frozen tensors, and so compare none.
     let servesAll = served.count == topology.quorums.nodeIDs.count
     let keepsDescription = !servesAll && model.hasProcess && model.isDescribed
     let described: any Workload
