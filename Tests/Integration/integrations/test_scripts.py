@@ -157,7 +157,7 @@ OWN_MODELS = [
 @pytest.mark.parametrize("script, keep, option", OWN_MODELS if os.environ.get("ALL_SCRIPTS") else OWN_MODELS[:1])
 def test_a_site_may_not_end_with_its_own_model(tmp_path, script, keep, option):
     directory = prepared(tmp_path / "site", f"model: {{python: {DIRECTORY / script}}}", steps=12)
-    with pytest.raises(AssertionError, match=f"{option}, each site would end"):
+    with pytest.raises(AssertionError, match=rf"{option},\s+each\s+site\s+would\s+end"):
         execute(directory, *BYZSGD, "simulate", "run.yaml", "--code", DIRECTORY / script, "--", "--keep", keep)
 
 
