@@ -128,7 +128,7 @@ import Testing
 
     try sites.propose("shorter", ["--continue", sites.file("first"), "--set", "training.steps=20"])
     #expect(try sites.accept("shorter", at: "alpha").wait().status == 64)
-    try sites.propose("idle", ["--continue", sites.file("first"), "--set", "training.steps=600"])
+    try sites.propose("idle", ["--continue", sites.file("first"), "--set", "training.batch=7"])
     #expect(try sites.accept("idle", at: "alpha").wait().errors.contains("this proposal would train nothing"))
 
     let keyed = try String(contentsOfFile: path, encoding: .utf8)
