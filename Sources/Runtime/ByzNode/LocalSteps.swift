@@ -72,6 +72,7 @@ struct LocalSteps: GradientSource {
     var weight: Double?
     var shareChecksums: [Int] = []
     var classShares: ClassShares?
+    var labelStatus: LabelStatus?
     var dataReport: DataReport?
     func result(_ gradient: Vector) -> GradientSample {
       var result = GradientSample(
@@ -83,6 +84,7 @@ struct LocalSteps: GradientSource {
       result.weight = weight
       result.shareChecksums = shareChecksums
       result.classShares = classShares
+      result.labelStatus = labelStatus
       result.dataReport = dataReport
       return result
     }
@@ -99,6 +101,7 @@ struct LocalSteps: GradientSource {
       weight = sample.weight
       shareChecksums += sample.shareChecksums
       classShares = sample.classShares
+      labelStatus = sample.labelStatus
       dataReport = sample.dataReport
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)

@@ -69,6 +69,7 @@ extension Node {
     switch event {
     case .gradient(let step, let draw, let sample, let requestedIn):
       gradients?.noteResult(of: step, draw: draw)
+      record.note(labels: sample.labelStatus)
       guard lifecycle.isActive, requestedIn == generation || topology.protocolKind.reusesGradients else { return }
       for event in sample.events(step: step, draw: draw) { try pass(event) }
     case .evaluated(let step, let evaluation):

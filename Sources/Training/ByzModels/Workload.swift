@@ -284,6 +284,8 @@ package struct GradientSample: Sendable {
   package var validation: Evaluation?
   /// The shares of the worker's classes, if it adjusts its labels to the servers' reference.
   package var classShares: ClassShares?
+  /// Whether the worker adjusts its labels; nil unless the run has `Balance.adjusted`.
+  package var labelStatus: LabelStatus?
   /// What the worker has measured on its data so far, if sites compare them.
   package var dataReport: DataReport?
   /// Checksums of the rows that the user's program has taken from common data sets.

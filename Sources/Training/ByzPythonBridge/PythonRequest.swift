@@ -37,6 +37,8 @@ struct PythonRequest: Encodable {
   /// The numbers of a `LabelAdjustment`, if there is one.
   var classWeights: [Double]?
   var logitOffsets: [Float]?
+  /// Whether the answer should have the logits of the first batches, to which the node fits those offsets.
+  var needsLogits: Bool?
   /// What to measure on the training data first.
   var dataCheck: DataCheck.Task?
   /// The directory of a worker's state, and the file or directory of a model.

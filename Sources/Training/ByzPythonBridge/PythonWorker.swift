@@ -20,6 +20,10 @@ final class PythonWorker {
     let weight: Double?
     /// By class of the model, if the request has asked for them, and the program can adjust its labels.
     let classCounts, publicCounts: [Int]?
+    /// Why there are no counts, unless the program does not ask for the adjustment.
+    let labelObstacle: LabelStatus?
+    /// The answer to `PythonRequest.needsLogits`, by example and class.
+    let logits: [[Float]]?
     /// The answer to `PythonRequest.dataCheck`; nil if the program has no examples to measure.
     let measured: DataCheck.Measurement?
     let skippedExamples: Int?
@@ -37,10 +41,11 @@ final class PythonWorker {
     let isEpsilonUnknown: Bool?
 
     enum CodingKeys: String, CodingKey {
-      case loss, examples, shares, decisions, validation, resets, warnings, epsilon, weight, measured
+      case loss, examples, shares, decisions, validation, resets, warnings, epsilon, weight, measured, logits
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
       case isEpsilonUnknown = "is_epsilon_unknown", trainingExamples = "training_examples"
       case classCounts = "class_counts", publicCounts = "public_counts", ledgerEpsilon = "ledger_epsilon"
+      case labelObstacle = "label_obstacle"
     }
   }
 
@@ -75,7 +80,8 @@ final class PythonWorker {
     validation = run.validation
     settings = ProgramSettings(of: model, in: run)
     check = DataCheck(in: run)
-    labels = LabelAdjuster(run.training.balance, hasPublicExamples: run.training.publicExamples != nil)
+    labels = LabelAdjuster(
+      run.training.balance, hasPublicExamples: run.training.publicExamples != nil, schedule: TrialSchedule(in: run))
   }
 
   /// Makes the request for a gradient. If it includes a validation, that is no longer due.
@@ -87,7 +93,8 @@ final class PythonWorker {
       poison: poison.map(PythonPoison.init),
       validates: draw == 0 && validation?.isDue(before: step) == true,
       savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 }, privacy: run.privacy,
-      classWeights: labels?.adjustment?.weights, logitOffsets: labels?.adjustment?.offsets, dataCheck: dataTask,
+      classWeights: labels?.adjustment?.weights, logitOffsets: labels?.offsets,
+      needsLogits: labels?.needsLogits(at: step, draw: draw, poison: poison), dataCheck: dataTask,
       limitMilliseconds: run.stepLimitMilliseconds)
   }
 
@@ -130,7 +137,9 @@ final class PythonWorker {
     sample.warnings = answer.warnings ?? []
     sample.weight = answer.weight
     sample.shareChecksums = answer.shares ?? []
-    labels?.count(answer.classCounts.flatMap { ClassCounts(own: $0, public: answer.publicCounts) })
+    if let logits = answer.logits { labels?.fit(to: logits) }
+    labels?.count(
+      answer.classCounts.flatMap { ClassCounts(own: $0, public: answer.publicCounts) }, obstacle: answer.labelObstacle)
     labels?.complete(&sample)
     if let dataTask, let measured = answer.measured { check?.note(measured, of: dataTask, labels) }
     sample.dataReport = check?.report

@@ -31,6 +31,11 @@ def counts(node, step=0):
     return node.answer().get("class_counts")
 
 
+def obstacle(node, step=0):
+    node.begin_gradient(np.zeros(node.length), step)
+    return node.answer().get("label_obstacle")
+
+
 def mean_gradient(node):
     """That of the weights of the first logit."""
     return np.mean([node.gradient(np.zeros(node.length), step)[0][:5] for step in range(30)], axis=0)
@@ -65,19 +70,39 @@ def test_counting_changes_no_batch():
 
 
 @pytest.mark.parametrize(
-    ("data", "loss"),
+    ("data", "loss", "reason"),
     [
-        (DATASET, nn.CrossEntropyLoss(torch.tensor([1.0, 4.0]))),
-        (DATASET, nn.CrossEntropyLoss(label_smoothing=0.1)),
-        (DATASET, nn.MultiMarginLoss()),
-        ((INPUTS, torch.full((5, 2), 0.5)), CROSS_ENTROPY),
-        ((INPUTS, torch.ones(5, 2)), nn.BCEWithLogitsLoss()),
-        (DataLoader(DATASET, 5, sampler=WeightedRandomSampler([1] * 5, 5)), CROSS_ENTROPY),
+        (DATASET, nn.CrossEntropyLoss(torch.tensor([1.0, 4.0])), "loss"),
+        (DATASET, nn.CrossEntropyLoss(label_smoothing=0.1), "loss"),
+        (DATASET, nn.MultiMarginLoss(), "loss"),
+        ((INPUTS, torch.full((5, 2), 0.5)), CROSS_ENTROPY, "targets"),
+        ((INPUTS, torch.ones(5, 2)), nn.BCEWithLogitsLoss(), "targets"),
+        (DataLoader(DATASET, 5, sampler=WeightedRandomSampler([1] * 5, 5)), CROSS_ENTROPY, "sampler"),
     ],
 )
-def test_other_losses_targets_and_samplers_are_left_alone(data, loss):
+def test_other_losses_targets_and_samplers_are_left_alone(data, loss, reason):
     with node_with(data, loss) as node:
         assert [counts(node, step) for step in range(2)] == [None, None]
+        assert obstacle(node, 2) == reason
+
+
+@pytest.mark.parametrize(("last", "reason"), [(nn.Softmax(1), "softmax"), (nn.LogSoftmax(1), None)])
+def test_a_model_that_returns_probabilities_is_left_alone(last, reason):
+    with Node(
+        lambda: byzsgd.train(lambda: nn.Sequential(nn.Linear(5, 2), last), CROSS_ENTROPY, lambda _: DATASET)
+    ) as node:
+        node.gradient_facts.update(counts_classes=True)
+        assert obstacle(node) == reason
+        assert counts(node, 1) == (None if reason else [4, 1])
+
+
+@pytest.mark.parametrize(("classes", "rows"), [(2, 100), (1000, 4)])
+def test_the_node_gets_a_limited_number_of_logits_without_offsets(classes, rows):
+    with node_with(DATASET, logits=classes, logit_offsets=[1] * classes, needs_logits=True) as node:
+        node.begin_gradient(np.zeros(node.length), 0)
+        node.answer()
+        node.begin_gradient(np.zeros(node.length), 1)
+        assert node.answer()["logits"] == [[0] * classes] * rows
 
 
 class Huge(Dataset):
@@ -123,7 +148,7 @@ def test_more_classes_than_servers_take_are_not_counted():
         assert counts(node) is None
 
 
-def script(labels=LABELS, classes=2, samples=True, adjusts=True):
+def script(labels=LABELS, classes=2, samples=True, adjusts=True, last=lambda logits: logits):
     def program():
         model = nn.Linear(5, 2, bias=False)
         optimizer = torch.optim.SGD(model.parameters(), 1)
@@ -135,7 +160,7 @@ def script(labels=LABELS, classes=2, samples=True, adjusts=True):
         for _ in run.epochs(1):
             for inputs, targets in loader:
                 optimizer.zero_grad()
-                logits = model(inputs)
+                logits = last(model(inputs))
                 nn.functional.cross_entropy(adjusted(logits) if adjusts else logits, targets).backward()
                 optimizer.step()
                 run.step()
@@ -148,6 +173,13 @@ def test_a_script_gets_the_same_adjustment():
         node.gradient_facts.update(ADJUSTMENT, counts_classes=True)
         np.testing.assert_allclose(mean_gradient(node), GRADIENT, atol=0.025)
         assert counts(node, 30) == [80, 20]
+
+
+def test_a_script_that_passes_probabilities_is_left_alone():
+    with Node(script(last=nn.Softmax(1))) as node:
+        node.gradient_facts.update(counts_classes=True)
+        assert counts(node) is None
+        assert obstacle(node, 1) == "softmax"
 
 
 def test_outside_of_a_run_the_sampler_only_shuffles():

@@ -101,6 +101,9 @@ class Client:
         self._last_reply = with_arrays(reply, {})
         self.training_error = None
         self.class_counts = answer.class_counts
+        # Only the first training of a round begins with the global model.
+        if keeps_state and not node.bridge.further_fields:
+            node.bridge.further_fields = answer.label_findings
         return self._last_reply, arrays
 
     def last_reply(self, message: Message, node: Node) -> RecordDict:
@@ -173,7 +176,7 @@ class Client:
         key = None
         if request and request.reproducible:
             key = request.worker.seed, request.worker.index, request.step, request.draw
-        adjustment = (request.class_weights, request.logit_offsets) if request else (None, None)
+        adjustment = (request.class_weights, request.logit_offsets, request.needs_logits) if request else (None, None)
         answer = self._process.call(Call(message, context, self._app.client_source(), key, *adjustment))
         if keeps_state:
             self._state = answer.state

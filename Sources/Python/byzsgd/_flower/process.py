@@ -22,7 +22,7 @@ from flwr.clientapp import ClientApp
 
 from .._errors import FinalError, ProgramError, UnsupportedError, is_out_of_memory, log, warn, warnings
 from .._node.bridge import Bridge, NodeGone
-from .._node.labels import client_labels
+from .._node.labels import LogitSample, client_labels
 from . import output
 from .generators import ClientGenerators
 from .metrics import count_examples, loss_observer, validation_in
@@ -43,6 +43,7 @@ class Call:
     # As in the node's request.
     class_weights: list[float] | None
     logit_offsets: list[float] | None
+    needs_logits: bool = False
     watches_files: bool = False
 
 
@@ -56,6 +57,8 @@ class Answer:
     class_counts: list[int] | None = None
     # The files that the client has read, if the call has asked for them.
     files: Versions = field(default_factory=dict)
+    # A result of `LabelExchange.findings`.
+    label_findings: dict[str, Any] = field(default_factory=dict)
 
 
 class Failure:
@@ -214,6 +217,7 @@ class Service:
         call.source = None
         client_labels.weights = call.class_weights
         client_labels.offsets = call.logit_offsets
+        client_labels.logits = LogitSample(call.needs_logits)
         kind = call.message.metadata.message_type.partition(".")[0]
         if kind != "get_parameters":
             self._generators.begin_training(call.key)
@@ -228,7 +232,9 @@ class Service:
             client_labels.check_use()
         validates = kind == "evaluate" and count_examples(reply.content) != 0
         validation = validation_in(reply.content, observer) if validates else None
-        return Answer(reply.content, call.context.state, validation, client_labels.counts, files)
+        return Answer(
+            reply.content, call.context.state, validation, client_labels.counts, files, client_labels.findings()
+        )
 
     def _receive(self) -> None:
         self._call = None

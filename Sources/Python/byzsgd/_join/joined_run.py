@@ -94,7 +94,8 @@ class JoinedRun:
     def adjust(self, labels: Any, classes: int) -> AdjustedLabels:
         """Lets the site train as if its classes had the mean frequencies of all sites, which protects against attacks.
 
-        Call it again if the site's data change. The servers learn the shares of its classes.
+        Call it again if the site's data change. The servers learn the shares of its classes. The run's summary says
+        whether the site has adjusted its labels: it does not if its features explain their frequencies.
 
         Args:
             labels: The class of each example of the data set, as a list, an array or a tensor.

@@ -23,7 +23,7 @@ from .._model.frozen import Fingerprint
 from .._model.network import Network, copies
 from .._model.outside import check_trained, tensors_outside
 from .._node.bridge import Bridge
-from .._node.labels import LabelExchange
+from .._node.labels import LabelExchange, LogitSample
 from .._node.messages import EvaluationRequest, GradientAnswer, GradientRequest, fields_of
 from .._node.metrics import mean_loss
 from .._worker.runtime import Runtime
@@ -273,6 +273,7 @@ class Loop:
         self.global_model: GlobalModel = GlobalModel(self.runtime.network, request.parameters)
         self.labels.weights = request.class_weights
         self.labels.offsets = request.logit_offsets
+        self.labels.logits = LogitSample(request.needs_logits)
         pending = PendingAnswer(request, measured=self._measure_data(request))
         if request.validates and self._validate:
             network = self.runtime.network
@@ -295,6 +296,7 @@ class Loop:
             validation=pending.validation,
             training_examples=self._training_examples,
             class_counts=self.labels.counts if pending.request.counts_classes else None,
+            **self.labels.findings(),
             measured=pending.measured,
             resets=self.runtime.resets,
             steps_alone=None if follows_run else alone,

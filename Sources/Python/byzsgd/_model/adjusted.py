@@ -11,7 +11,7 @@ from torch.utils.data import Sampler
 
 from .._errors import ProgramError
 from .._node.labels import LabelExchange
-from .adjustment import IGNORED, MAX_CLASSES, counts_of, draw_adjusted, with_offsets
+from .adjustment import IGNORED, MAX_CLASSES, are_probabilities, counts_of, draw_adjusted, with_offsets
 from .tensors import describe
 
 if TYPE_CHECKING:
@@ -25,7 +25,8 @@ class AdjustedLabels(Sampler[int]):
     """The sampler of a DataLoader, and a function for the logits of the training loss. Use both or neither.
 
     Together they let a site train as if its classes had the mean frequencies of all sites. Outside of a run, and with
-    IID data, the sampler only shuffles, and the logits stay as they are.
+    IID data, the sampler only shuffles, and the logits stay as they are. If the site's features explain its classes,
+    the logits only make up for the sampler.
     """
 
     shuffle = True
@@ -39,6 +40,7 @@ class AdjustedLabels(Sampler[int]):
         self._classes = int(classes)
         self._labels = class_numbers(labels, self._classes)
         exchange.counts = counts_of(self._labels, self._classes)
+        self._has_checked_logits = False
 
     def __len__(self) -> int:
         return len(self._labels)
@@ -62,14 +64,19 @@ class AdjustedLabels(Sampler[int]):
 
         Args:
             logits: The model's output, of the shape (batch, classes). For two classes, it may have a single logit for
-                each example.
+                each example. If it is the result of a softmax, the site's labels are not adjusted.
 
         Raises:
             ProgramError: The logits have another shape.
         """
         if tuple(logits.shape[1:]) not in [(self._classes,)] + [(), (1,)] * (self._classes == 2):
             raise ProgramError(f"adjust has classes={self._classes}, but the logits are {describe(logits)}")
+        if not self._has_checked_logits and are_probabilities(logits):
+            self._exchange.counts = None
+            self._exchange.obstacle = "softmax"
+        self._has_checked_logits = True
         self._exchange.has_logits = True
+        self._exchange.logits.add(logits)
         return with_offsets(logits, self._exchange.offsets)
 
 

@@ -50,6 +50,14 @@ def draw_adjusted(
     return rows[:count]
 
 
+def are_probabilities(output: torch.Tensor) -> bool:
+    """Whether each row of a model's `output` is a softmax, to which no offsets of logits can be added."""
+    if output.dim() != 2 or not output.is_floating_point():
+        return False
+    tolerance = max(1e-4, torch.finfo(output.dtype).eps)
+    return bool((output >= 0).all() and ((output.float().sum(1) - 1).abs() <= tolerance).all())
+
+
 def with_offsets(logits: torch.Tensor, offsets: Sequence[float] | None) -> torch.Tensor:
     """`logits` plus the offset of each class. A single logit is that of class 1 against class 0."""
     if offsets is None:

@@ -87,6 +87,8 @@ class Bridge:
         self._settings: dict[int | None, dict[str, Any]] = {}
         self._workers_with_share: set[int] = set()
         self._owes_answer = False
+        # Fields of `GradientAnswer` that replace those of the next one.
+        self.further_fields: dict[str, Any] = {}
         # What `byzsgd.join` returned.
         self.joined: Any = None
         # None unless the node wants to know which files the program reads.
@@ -159,7 +161,8 @@ class Bridge:
         if not request.is_final:
             self._check_share(request.worker)
         dealt = {"examples": request.worker.examples, "shares": sorted(request.worker.shares)}
-        fields = {**vars(answer), **({} if request.privacy else dealt)}
+        fields = {**vars(answer), **self.further_fields, **({} if request.privacy else dealt)}
+        self.further_fields = {}
         stated = {name: value for name, value in fields.items() if value}
         if answer.weight is not None:
             stated["weight"] = answer.weight

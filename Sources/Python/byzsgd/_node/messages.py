@@ -120,6 +120,8 @@ class GradientRequest:
     # If labels are adjusted, by class: how many times as often as usual to draw an example, and the logit's offset.
     class_weights: list[float] | None = None
     logit_offsets: list[float] | None = None
+    # Whether the answer should have `logits`.
+    needs_logits: bool = False
     # Asks for `measured` in the answer: on how many `examples` at most, and whether with their `losses`.
     data_check: dict[str, Any] | None = None
     # The time after which the node ends a program that has not answered.
@@ -219,6 +221,10 @@ class GradientAnswer:
     # If the worker can adjust its labels: its own examples or a sample of them, and the public ones, by class.
     class_counts: list[int] | None = None
     public_counts: list[int] | None = None
+    # Why it cannot, as a value of `LabelStatus` in Swift.
+    label_obstacle: str | None = None
+    # The rows of a `labels.LogitSample`.
+    logits: list[list[float]] | None = None
     # A result of `data_check.measure_data`.
     measured: dict[str, Any] | None = None
 

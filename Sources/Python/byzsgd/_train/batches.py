@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import torch
@@ -46,7 +45,7 @@ class Batch:
         self.request = request
         self.make = make
         self.poison = request.poison
-        self.adjust = partial(labels.adjust, request.logit_offsets) if labels else None
+        self.adjust = labels.adjust if labels else None
         self.number = request.position + local_step
         rows = examples.order([request.site_seed(), 2, request.worker.index, request.draw], self.number)
         random = request.generator(local_step)

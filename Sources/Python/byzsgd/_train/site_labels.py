@@ -8,8 +8,9 @@ import numpy as np
 import torch
 from torch import nn
 
-from .._model.adjustment import IGNORED, MAX_CLASSES, counts_of, draw_adjusted, with_offsets
+from .._model.adjustment import IGNORED, MAX_CLASSES, are_probabilities, counts_of, draw_adjusted, with_offsets
 from .._model.examples import Examples
+from .._node.labels import LogitSample
 from .._node.messages import GradientRequest
 from .balance import RowsByClass, own_sampler, read_labels
 
@@ -58,16 +59,28 @@ class SiteLabels:
         self.counts: dict[str, Any] = {}
         # The model's number of classes; 0 until it has returned logits for one class of each example.
         self.classes = 0
-        self.has_classes = own_sampler(examples) is None
+        # Why the labels cannot be adjusted, as `label_obstacle` of an answer.
+        self.obstacle = None if own_sampler(examples) is None else "sampler"
+        self.offsets: list[float] | None = None
+        self.logits = LogitSample()
 
-    def adjust(self, offsets: list[float] | None, output: Any) -> Any:
+    def begin(self, request: GradientRequest) -> None:
+        self.offsets = request.logit_offsets
+        self.logits = LogitSample(request.needs_logits)
+
+    def adjust(self, output: Any) -> Any:
         """The module's `output` as the loss should get it."""
         if isinstance(output, torch.Tensor) and output.dim():
             has_one_logit = output.numel() == len(output)
             if self.is_binary == has_one_logit and output.dim() <= 2 and output.shape[1:].numel() <= MAX_CLASSES:
+                if not self.classes and not self.is_binary and are_probabilities(output):
+                    self.obstacle = "softmax"
                 self.classes = 2 if self.is_binary else output.shape[1]
-                return with_offsets(output, offsets if offsets and len(offsets) == self.classes else None)
-        self.has_classes = False
+                if self.obstacle == "softmax" or len(self.offsets or ()) != self.classes:
+                    return output
+                self.logits.add(output)
+                return with_offsets(output, self.offsets)
+        self.obstacle = "targets"
         return output
 
     def draw(self, random: np.random.Generator, count: int, weights: list[float]) -> NDArray[Any]:
@@ -82,13 +95,13 @@ class SiteLabels:
         # The program's collate function may need whole batches. Training meets any real problem itself.
         except Exception:
             self.labels[unread] = IGNORED
-            self.has_classes = False
+            self.obstacle = "targets"
         labels = self.labels[rows]
         return np.where(labels == self.ignored, IGNORED, labels)
 
-    def count(self, request: GradientRequest) -> dict[str, Any]:
-        """The counts for the answer to `request`. A sample grows by as many examples as the step has used."""
-        if self.has_classes and self.classes and self.counted < len(self.sample):
+    def report(self, request: GradientRequest) -> dict[str, Any]:
+        """The fields of the answer to `request`. A counted sample grows by as many examples as the step has used."""
+        if not self.obstacle and self.classes and self.counted < len(self.sample):
             more = request.batch * request.local_steps
             self.counted = max(FIRST_SAMPLE, self.counted + more) if self.is_sampled else len(self.sample)
             counts = counts_of(self.at(self.sample[: self.counted]), self.classes)
@@ -97,4 +110,6 @@ class SiteLabels:
             self.counts["class_counts"] = [max(least, count) for count in counts]
             if self.by_class and self.by_class.public:
                 self.counts["public_counts"] = counts_of(self.by_class.public.labels, self.classes)
-        return self.counts if self.has_classes else {}
+        if self.obstacle:
+            return {"label_obstacle": self.obstacle}
+        return {**self.counts, "logits": self.logits.rows}

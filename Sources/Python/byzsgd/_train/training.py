@@ -180,7 +180,7 @@ class Training:
             mean_loss(losses),
             validation,
             training_examples=len(own),
-            **labels.count(request) if labels else {},
+            **labels.report(request) if labels else {"label_obstacle": self.label_obstacle(request)},
             measured=measured,
             left_out=len(own.skipped),
             resets=runtime.resets,
@@ -214,13 +214,20 @@ class Training:
             self.classes[request.worker.index] = classes
         return self.classes[request.worker.index]
 
+    def label_obstacle(self, request: GradientRequest) -> str | None:
+        """What in the program rules out the adjustment. Local layers should predict for their own site."""
+        if not is_adjustable(self.program.loss):
+            return "loss"
+        return "local_layers" if self.network_of(request.worker.index).local else None
+
     def labels_of(self, examples: Examples, request: GradientRequest, classes: RowsByClass | None) -> SiteLabels | None:
-        """The worker's labels; None unless they may be adjusted. Local layers should predict for their own site."""
+        """The worker's labels; None unless they may be adjusted."""
         index = request.worker.index
-        if not request.counts_classes or not is_adjustable(self.program.loss) or self.network_of(index).local:
+        if not request.counts_classes or self.label_obstacle(request):
             return None
         if index not in self.labels:
             self.labels[index] = SiteLabels(examples, self.program.loss, classes)
+        self.labels[index].begin(request)
         return self.labels[index]
 
     def begin_worker(self, request: GradientRequest) -> WorkerState:

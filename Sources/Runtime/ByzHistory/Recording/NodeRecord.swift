@@ -123,7 +123,11 @@ package final class NodeRecord {
     known.ledgerEpsilon = sample.ledgerEpsilon ?? known.ledgerEpsilon
     fallbacks.resets += sample.resets
     known.addWarnings(sample.warnings)
+    note(labels: sample.labelStatus)
   }
+
+  /// Records whether the worker adjusts its labels, which can change with any gradient.
+  package func note(labels status: LabelStatus?) { known.labels = status ?? known.labels }
 
   /// Records warnings of the node's program that came without a gradient or an evaluation.
   package func note(warnings: [String]) { known.addWarnings(warnings) }

@@ -1,6 +1,7 @@
 import ByzRunStore
 import ByzAdversary
 import ByzMetrics
+import ByzModels
 import ByzNumerics
 import ByzProtocol
 import ByzSystem
@@ -49,6 +50,8 @@ package struct RunSummary: Codable, Sendable {
     package var trainingExamples: Int?
     /// The epsilon of all runs in a private worker's ledger; nil at other sites.
     package var ledgerEpsilon: Double?
+    /// Whether the worker has adjusted its labels in the end; nil at other sites, and without `Balance.adjusted`.
+    package var labels: LabelStatus?
   }
 
   package struct Memory: Codable, Sendable {
@@ -296,6 +299,7 @@ struct SummaryBuilder {
       worker.deviation = Deviation(medianOf: servers.compactMap { $0.deviations?["\(id)"] })
       worker.trainingExamples = summaries[id]?.trainingExamples
       worker.ledgerEpsilon = summaries[id]?.ledgerEpsilon
+      worker.labels = summaries[id]?.labels
       return worker
     }
     let incidents = history.diagnosis(with: Sight(isRunOver: late.isEmpty)).incidents

@@ -1,3 +1,4 @@
+import ByzModels
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -12,6 +13,11 @@ extension NodeSummary {
     let warnings: [String]?
     let trainingExamples: Int?
     let ledgerEpsilon: Double?
+    let labels: LabelStatus?
+
+    var isEmpty: Bool {
+      error == nil && warnings == nil && trainingExamples == nil && ledgerEpsilon == nil && labels == nil
+    }
   }
 }
 
@@ -21,15 +27,15 @@ extension RunDirectory {
     // A node that has completed the run has a reason if it failed while it served its peers.
     let part = NodeSummary.PrivatePart(
       startedAt: summary.startedAt, error: [.failed, .completed].contains(summary.outcome) ? summary.reason : nil,
-      warnings: summary.warnings, trainingExamples: summary.trainingExamples, ledgerEpsilon: summary.ledgerEpsilon)
+      warnings: summary.warnings, trainingExamples: summary.trainingExamples, ledgerEpsilon: summary.ledgerEpsilon,
+      labels: summary.labels)
     var shareable = summary
     if part.error != nil { shareable.reason = "it failed; the error is in its log, on its own host" }
     shareable.warnings = nil
     shareable.trainingExamples = nil
     shareable.ledgerEpsilon = nil
-    if part.error != nil || part.warnings != nil || part.trainingExamples != nil || part.ledgerEpsilon != nil {
-      try JSON.write(part, to: path(of: .privateSummary, node))
-    }
+    shareable.labels = nil
+    if !part.isEmpty { try JSON.write(part, to: path(of: .privateSummary, node)) }
     try JSON.write(shareable, to: self.summary(of: node))
   }
 
@@ -46,6 +52,7 @@ extension RunDirectory {
     summary.warnings = part.warnings
     summary.trainingExamples = part.trainingExamples
     summary.ledgerEpsilon = part.ledgerEpsilon
+    summary.labels = part.labels
     return summary.objection(of: node, in: topology) == nil ? summary : nil
   }
 }

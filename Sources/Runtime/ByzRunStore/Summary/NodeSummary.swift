@@ -1,4 +1,5 @@
 import ByzMetrics
+import ByzModels
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -110,6 +111,8 @@ package struct NodeSummary: Codable, Sendable {
   package var trainingExamples: Int?
   /// Private workers only: the epsilon of all runs in the site's ledger. Partners do not get it.
   package var ledgerEpsilon: Double?
+  /// Workers only: whether it has adjusted the labels of its last gradient. Partners do not get it.
+  package var labels: LabelStatus?
   /// What the node's program has warned of; nil for nothing.
   package var warnings: [String]?
   /// Servers only: true if the trained part of its model has always been that of step 0.

@@ -35,7 +35,7 @@ extension RunSummary {
     if let topology { lines += RoundResults(of: topology, in: directory).updated().lines }
     lines += validationLines + outageLines + recoveryLines
     lines += convictionLines
-    lines += fallbackLines + agreementLines + [waitLine(in: topology)].compactMap(\.self)
+    lines += labelLines + fallbackLines + agreementLines + [waitLine(in: topology)].compactMap(\.self)
     if let best, best.step != steps {
       lines.append(
         "the best kept model is of step \(best.step), with \(best.valueText): \(executableName) export --best writes it"
@@ -104,6 +104,16 @@ extension RunSummary {
     return [
       "the program's files: \(RunDirectory.shown(first))" + (paths.count > 1 ? ", and likewise for other workers" : "")
     ]
+  }
+
+  /// Which honest workers have adjusted their labels, and a line for each reason why others have not.
+  private var labelLines: [String] {
+    LabelStatus.allCases.compactMap { status in
+      let nodes = workers.filter { $0.honest && $0.labels == status }.compactMap { NodeID($0.id) }
+      if nodes.isEmpty { return nil }
+      guard let reason = status.reason else { return "labels adjusted at \(nodeRanges(nodes))" }
+      return "labels not adjusted at \(nodeRanges(nodes)): \(reason)"
+    }
   }
 
   /// What honest workers have skipped or reset, a sentence for each kind.

@@ -23,7 +23,7 @@ struct NetworkGradientSource: GradientSource {
   ///   - publicExamples: the indices of the examples that all workers have. They need a `balance`.
   init(
     model: Perceptron, dataset: Dataset, share: [Int]? = nil, publicExamples: [Int] = [], sampler: BatchSampler,
-    balance: Balance = .none
+    balance: Balance = .none, schedule: TrialSchedule? = nil
   ) {
     self.model = model
     self.dataset = dataset
@@ -31,9 +31,9 @@ struct NetworkGradientSource: GradientSource {
     self.publicExamples = publicExamples
     let share = share ?? Array(0..<dataset.count)
     self.share = share
-    groups = ExampleGroups(share, publicExamples: publicExamples, classes: model.classes, balance: balance) {
-      Int(dataset.labels[$0])
-    }
+    groups = ExampleGroups(
+      share, publicExamples: publicExamples, classes: model.classes, balance: balance, schedule: schedule
+    ) { Int(dataset.labels[$0]) }
   }
 
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
@@ -42,10 +42,13 @@ struct NetworkGradientSource: GradientSource {
     var batch = Self.pool.withLock { $0.popLast() } ?? ImageBatch()
     defer { Self.pool.withLock { $0.append(batch) } }
     batch.fill(from: dataset, at: try indices(step: step, draw: draw, poison: poison, work: work))
-    batch.scoreOffsets = labels?.adjustment?.offsets ?? []
+    batch.scoreOffsets = labels?.offsets ?? []
     if let poison { batch.apply(poison, among: model.classes) }
     var sample = model.gradient(at: parameters, on: batch)
     sample.trainingExamples = share.count
+    if let labels, labels.needsLogits(at: step, draw: draw, poison: poison) {
+      labels.fit(to: model.logits(at: parameters, on: batch))
+    }
     labels?.complete(&sample)
     sample.dataReport = check?.report(at: step, draw: draw, among: share.count, labels) { positions, hasLosses in
       measure(positions.map { share[$0] }, at: hasLosses ? parameters : nil)

@@ -71,7 +71,8 @@ extension NeuralNetwork: Workload {
     return NetworkGradientSource(
       model: Perceptron(architecture), dataset: try common?.dataset ?? MNIST.load(.training, in: path, keeping: kept),
       share: share, publicExamples: publicExamples,
-      sampler: BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch), balance: run.training.balance)
+      sampler: BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch), balance: run.training.balance,
+      schedule: TrialSchedule(in: run))
   }
 
   /// The indices of the public examples. They are drawn from `shares`, so no worker validates on one.

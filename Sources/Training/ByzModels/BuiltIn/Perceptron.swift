@@ -72,6 +72,13 @@ struct Perceptron: Sendable {
     }
   }
 
+  /// The outputs for each example.
+  func logits(at parameters: Vector, on batch: ImageBatch) -> [[Float]] {
+    withValues(at: parameters, on: batch) { _, values, _ in
+      batch.labels.indices.map { Array(values[layers.count].row($0)) }
+    }
+  }
+
   /// The loss of each example.
   func losses(at parameters: Vector, on batch: ImageBatch) -> [Double] {
     withValues(at: parameters, on: batch) { _, values, _ in

@@ -15,11 +15,14 @@ struct ExampleGroups {
   ///   - publicExamples: the indices of the examples that all workers have. They need a `balance`.
   ///   - count: the number of classes.
   ///   - label: returns the class of the example at an index.
-  init(_ share: [Int], publicExamples: [Int] = [], classes count: Int, balance: Balance, label: (Int) -> Int) {
+  init(
+    _ share: [Int], publicExamples: [Int] = [], classes count: Int, balance: Balance, schedule: TrialSchedule?,
+    label: (Int) -> Int
+  ) {
     classes = Dictionary(grouping: share + Set(publicExamples).subtracting(share).sorted(), by: label)
     sortedClasses = classes.sorted { $0.key < $1.key }
     groups = balance == .classes || !publicExamples.isEmpty ? sortedClasses.map(\.value) : [share]
-    labels = LabelAdjuster(balance, hasPublicExamples: !publicExamples.isEmpty)
+    labels = LabelAdjuster(balance, hasPublicExamples: !publicExamples.isEmpty, schedule: schedule)
     func counts(of indices: some Sequence<Int>) -> [Int] {
       indices.reduce(into: Array(repeating: 0, count: count)) { $0[label($1)] += 1 }
     }

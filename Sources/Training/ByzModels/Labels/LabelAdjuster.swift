@@ -16,7 +16,8 @@ package struct ClassCounts: Hashable, Sendable {
   }
 }
 
-/// Keeps the `LabelAdjustment` of a gradient source up to date with its data and with the servers' reference.
+/// Keeps the `LabelAdjustment` of a gradient source up to date with its data and with the servers' reference, and
+/// fits the factor of its offsets.
 package final class LabelAdjuster {
   /// Nil while examples are drawn without adjustment.
   package private(set) var adjustment: LabelAdjustment?
@@ -24,6 +25,11 @@ package final class LabelAdjuster {
   private var counts: ClassCounts?
   private var shares: ClassShares?
   private var reference: ClassShares?
+  /// Why there is no `adjustment`.
+  private var obstacle = LabelStatus.notAsked
+  /// It is not saved. After a restart, the first trial finds it again, since the model has been trained with it.
+  private var factor = OffsetFactor()
+  private var schedule: TrialSchedule?
   private var hasWarned = false
   /// The number of samples with shares that have had no reference.
   private var unanswered = 0
@@ -34,13 +40,31 @@ package final class LabelAdjuster {
   private static let patience = 50
 
   /// Nil if the run adjusts no labels. With `Balance.classes` and public examples, it adjusts them to equal shares.
-  package init?(_ balance: Balance, hasPublicExamples: Bool) {
+  /// The factor then stays 1, as it does without a `schedule`.
+  package init?(_ balance: Balance, hasPublicExamples: Bool, schedule: TrialSchedule? = nil) {
     guard balance == .adjusted || hasPublicExamples else { return nil }
     self.balance = balance
+    self.schedule = balance == .adjusted ? schedule : nil
   }
 
-  /// Notes the worker's examples; nil if they have no classes, or its loss permits no adjustment.
-  package func count(_ counts: ClassCounts?) {
+  /// By class: what the loss adds to its logit; nil without an `adjustment`.
+  package var offsets: [Float]? { adjustment?.offsets(withFactor: factor.value) }
+
+  private var status: LabelStatus { adjustment == nil ? obstacle : factor.value == 1 ? .adjusted : .features }
+
+  /// Whether `fit(to:)` should get the logits of this gradient's batch. Call it once for each gradient.
+  package func needsLogits(at gradient: Int, draw: Int, poison: Poison?) -> Bool {
+    draw == 0 && poison == nil && adjustment != nil && schedule?.isDue(at: gradient) == true
+  }
+
+  /// Fits the factor to the model's `logits`, by example and class, and without offsets.
+  package func fit(to logits: [[Float]]) {
+    if let adjustment { factor.note(logits, of: adjustment) }
+  }
+
+  /// Notes the worker's examples. They are nil if its program permits no adjustment, and `obstacle` then says why.
+  package func count(_ counts: ClassCounts?, obstacle: LabelStatus? = nil) {
+    if counts == nil { self.obstacle = obstacle ?? .notAsked }
     guard counts != self.counts else { return }
     self.counts = counts
     shares = counts.flatMap { ClassShares(proportionalTo: $0.own.map(Double.init)) }
@@ -62,14 +86,20 @@ package final class LabelAdjuster {
 
   private func update() {
     adjustment = nil
-    guard let counts, let reference, reference.values.count == counts.own.count else { return }
-    adjustment = LabelAdjustment(counts, to: reference.values.map(Double.init))
+    guard let counts else { return }
+    obstacle = .noReference
+    guard let reference = reference?.values.map(Double.init), reference.count == counts.own.count else { return }
+    adjustment = LabelAdjustment(counts, to: reference)
+    obstacle = LabelAdjustment.obstacle(for: counts, reference: reference) ?? obstacle
   }
 
-  /// Adds the worker's shares to `sample`. It warns once if it gets no reference, and once of its classes that too few
-  /// sites have.
+  /// Adds the worker's shares and status to `sample`. It warns once if it gets no reference, and once of its classes
+  /// that too few sites have.
   package func complete(_ sample: inout GradientSample) {
-    if balance == .adjusted { sample.classShares = shares }
+    if balance == .adjusted {
+      sample.classShares = shares
+      sample.labelStatus = status
+    }
     if sample.classShares != nil, reference == nil {
       unanswered += 1
       if unanswered == Self.patience {

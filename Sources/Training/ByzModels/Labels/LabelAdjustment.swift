@@ -10,6 +10,10 @@ package struct LabelAdjustment: Hashable, Sendable {
   package let weights: [Double]
   /// By class: what the loss adds to its logit.
   package let offsets: [Float]
+  /// By class: the part of its offset that only makes up for its weight. The rest is log(own share / r).
+  private let samplingOffsets: [Float]
+  /// By class: its expected share of a batch.
+  let drawnShares: [Double]
 
   /// The largest weight. The few examples of a class may be wrongly labelled, unless they are public.
   private static let maxWeight = 8.0
@@ -28,14 +32,13 @@ package struct LabelAdjustment: Hashable, Sendable {
   /// The number of times that the weights are scaled to a mean of 1 and limited.
   private static let rounds = 30
 
-  /// Nil if there are no public examples, and the worker's own differ little from a random sample of the reference. So
-  /// IID data are drawn as without adjustment.
+  /// Nil if there is an `obstacle`. So IID data are drawn as without adjustment.
   ///
   /// - Parameter reference: a share for each of the classes in `counts`.
   init?(_ counts: ClassCounts, to reference: [Double]) {
+    guard Self.obstacle(for: counts, reference: reference) == nil else { return nil }
     let reference = reference.map { max($0, Self.minShare) }
     let examples = zip(counts.own, counts.public).map { Double($0 + $1) }
-    guard counts.public.contains(where: { $0 > 0 }) || Self.differ(examples, from: reference) else { return nil }
     let total = examples.reduce(0, +)
     let counted = examples.map { max($0, Self.minCount) }
     var weights = zip(reference, counted).map { share, count in
@@ -48,11 +51,16 @@ package struct LabelAdjustment: Hashable, Sendable {
       weights = zip(weights, limits).map { min(scale * $0, $1) }
     }
     self.weights = weights
+    samplingOffsets = weights.map { Float(ElementaryFunctions.log($0)) }
+    drawnShares = zip(examples, weights).map { $0 * $1 / total }
     let drawn = zip(counted, weights).map { $0 * $1 / total }
     let lacking = zip(reference, drawn).reduce(0) { $0 + max(0, $1.0 - $1.1) }
     let minOffset = Self.lackingExponent * ElementaryFunctions.log(max(lacking, Self.minShare))
     offsets = zip(drawn, reference).map { Float(max(minOffset, ElementaryFunctions.log($0 / $1))) }
   }
+
+  /// The offsets for a value of `OffsetFactor`.
+  func offsets(withFactor factor: Int) -> [Float] { factor == 1 ? offsets : samplingOffsets }
 
   /// The largest weight of each class, which falls to 1 if its examples may all be stray labels.
   ///
@@ -68,12 +76,20 @@ package struct LabelAdjustment: Hashable, Sendable {
     }
   }
 
+  /// Why a worker's examples differ too little from the reference; nil if they do not, or if there are public ones.
+  ///
   /// The G-test: for a random sample of C classes, G has about the mean C - 1 and the variance 2 (C - 1). The limit is
   /// five standard deviations above that mean, and at least `minG`.
-  private static func differ(_ examples: [Double], from reference: [Double]) -> Bool {
+  static func obstacle(for counts: ClassCounts, reference: [Double]) -> LabelStatus? {
+    if counts.public.contains(where: { $0 > 0 }) { return nil }
+    let examples = counts.own.map(Double.init)
     let total = examples.reduce(0, +)
-    let terms = zip(examples, reference).filter { $0.0 > 0 }.map { $0 * ElementaryFunctions.log($0 / (total * $1)) }
+    let terms = zip(examples, reference).filter { $0.0 > 0 }.map { count, share in
+      count * ElementaryFunctions.log(count / (total * max(share, minShare)))
+    }
+    let g = 2 * terms.reduce(0, +)
     let mean = Double(examples.count - 1)
-    return 2 * terms.reduce(0, +) > max(minG, mean + 5 * (2 * mean).squareRoot())
+    guard g > mean + 5 * (2 * mean).squareRoot() else { return .alike }
+    return g > minG ? nil : .small
   }
 }

@@ -141,8 +141,7 @@ extension SwiftModel: Workload {
   package func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
     try matchingCode().makeSource(
       for: Worker(index: worker, count: run.workers, directory: directory(in: run)),
-      sampler: BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch), balance: run.training.balance,
-      check: DataCheck(in: run))
+      sampler: BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch), in: run)
   }
 
   package func evaluator(in run: WorkloadRun) throws -> any Evaluator {

@@ -121,6 +121,11 @@ extension TrainableClassifier {
     return result
   }
 
+  /// The logits of each of `examples`, which are of the type `Example`.
+  func logits(ofEach examples: [some Any], at parameters: [Float]) throws -> [[Float]] {
+    try (examples as? [Example] ?? []).map { try checkedLogits(for: $0, at: parameters) }
+  }
+
   /// The label of each of `examples`, which are of the type `Example`.
   func labels(of examples: [some Any]) throws -> [Int] { try (examples as? [Example] ?? []).map(checkedLabel) }
 }

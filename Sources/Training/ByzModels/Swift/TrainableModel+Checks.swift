@@ -14,9 +14,7 @@ extension TrainableModel {
     }
   }
 
-  func makeSource(for worker: Worker, sampler: BatchSampler, balance: Balance, check: DataCheck?) throws
-    -> any GradientSource
-  {
+  func makeSource(for worker: Worker, sampler: BatchSampler, in run: WorkloadRun) throws -> any GradientSource {
     try calling("trainingExamples(for:) of worker-\(worker.index)") {
       let examples = try trainingExamples(for: worker)
       guard !examples.isEmpty else { throw Failure(description: "returned no examples; a worker needs at least one") }
@@ -24,10 +22,12 @@ extension TrainableModel {
         return SwiftGradients(model: self, examples: examples, sampler: sampler, groups: nil, check: nil)
       }
       let labels = try classifier.labels(of: examples)
-      let groups = ExampleGroups(Array(examples.indices), classes: classifier.classes.count, balance: balance) {
-        labels[$0]
-      }
-      return SwiftGradients(model: self, examples: examples, sampler: sampler, groups: groups, check: check)
+      let groups = ExampleGroups(
+        Array(examples.indices), classes: classifier.classes.count, balance: run.training.balance,
+        schedule: TrialSchedule(in: run)
+      ) { labels[$0] }
+      return SwiftGradients(
+        model: self, examples: examples, sampler: sampler, groups: groups, check: DataCheck(in: run))
     }
   }
 
@@ -64,14 +64,17 @@ private struct SwiftGradients<Model: TrainableModel>: GradientSource {
       ?? sampler.indices(below: examples.count, step: step, draw: draw, work: work)
     let batch = Batch(
       examples: indices.map { examples[$0] }, seed: sampler.modelSeed(step: step, draw: draw),
-      logitOffsets: labels?.adjustment?.offsets ?? [])
+      logitOffsets: labels?.offsets ?? [])
     return try model.calling("gradient(at:for:)") {
       let gradient = try model.gradient(at: parameters.elements, for: batch)
       var sample = GradientSample(gradient: try model.vector(of: gradient.values), loss: gradient.loss)
       sample.trainingExamples = examples.count
+      guard let classifier = model as? any TrainableClassifier else { return sample }
+      if let labels, labels.needsLogits(at: step, draw: draw, poison: poison) {
+        labels.fit(to: try classifier.logits(ofEach: batch.examples, at: parameters.elements))
+      }
       labels?.complete(&sample)
-      guard let check, let classifier = model as? any TrainableClassifier else { return sample }
-      sample.dataReport = try check.report(at: step, draw: draw, among: examples.count, labels) {
+      sample.dataReport = try check?.report(at: step, draw: draw, among: examples.count, labels) {
         positions, hasLosses in
         try classifier.measure(positions.map { examples[$0] }, at: hasLosses ? parameters.elements : nil)
       }
