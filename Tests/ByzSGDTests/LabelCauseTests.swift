@@ -42,20 +42,21 @@ private struct Risk: TrainableClassifier {
 @Suite struct LabelCauseTests {
   private let directory = TemporaryDirectory()
 
-  @Test(arguments: [(false, "adjusted"), (true, "features")], ["steps: 150", "steps: 12, local_steps: 15"])
-  func aClassifierLearnsTheTrueSlope(sites: (hasOtherFeatures: Bool, status: String), length: String) throws {
+  @Test(arguments: [false, true], ["steps: 150", "steps: 12, local_steps: 15"])
+  func aClassifierLearnsTheTrueSlope(hasOtherFeatures: Bool, length: String) throws {
     let topology = try directory.write(
       """
       model: {swift: risk}
-      training: {\(length), batch: 64, learning_rate: 0.5, momentum: null, aggregation: average, balance: adjusted}
+      training: {\(length), batch: 64, learning_rate: 0.7, aggregation: average, balance: adjusted}
       servers: {count: 1}
       workers: {count: 2, byzantine: 0}
       """, to: "risk.yaml")
-    let model = Risk(hasOtherFeatures: sites.hasOtherFeatures)
+    let model = Risk(hasOtherFeatures: hasOtherFeatures)
     let result = try simulate(model, topology: topology, runDirectory: directory["run"])
     #expect(abs(result.parameters[0] - 1) < 0.15)
+    let status = hasOtherFeatures ? "features" : "adjusted"
     func has(_ file: String) throws -> Bool {
-      try String(contentsOfFile: directory["run/\(file)"], encoding: .utf8).contains("\"\(sites.status)\"")
+      try String(contentsOfFile: directory["run/\(file)"], encoding: .utf8).contains("\"\(status)\"")
     }
     #expect(try has("summary.json"))
     // Partners get this file.

@@ -79,7 +79,8 @@ enum Cause: CaseIterable {
 
   @Test func onlyTheFirstBatchesOfAStepAreTried() {
     var schedule = TrialSchedule(in: run(steps: 10, gradientsPerStep: 50))
-    #expect((0..<200).filter { schedule.isDue(at: $0) } == [100, 101, 102, 103, 150, 151, 152, 153])
+    let tried = (0..<200).filter { schedule.isDue(at: $0) }
+    #expect(tried == [100, 101, 102, 103, 150, 151, 152, 153])
   }
 
   private func source(_ cause: Cause, worker: Int, balance: Balance = .adjusted) -> NetworkGradientSource {

@@ -37,4 +37,4 @@ def train(message, context):
 
 @server.main()
 def main(grid, context):
-    FedAvg(fraction_evaluate=0).start(grid, ArrayRecord({"line": torch.zeros(2)}), num_rounds=6)
+    FedAvg(fraction_evaluate=0).start(grid, ArrayRecord({"line": torch.zeros(2)}), num_rounds=8)
