@@ -79,8 +79,15 @@ enum Cause: CaseIterable {
 
   @Test func onlyTheFirstBatchesOfAStepAreTried() {
     var schedule = TrialSchedule(in: run(steps: 10, gradientsPerStep: 50))
-    let tried = (0..<200).filter { schedule.isDue(at: $0) }
+    let tried = (0..<200).filter { schedule.isDue(at: $0, isAdjusted: true) }
     #expect(tried == [100, 101, 102, 103, 150, 151, 152, 153])
+  }
+
+  @Test(arguments: [(0, [4, 5]), (2, [3, 4, 5])])
+  func onlyARestartedWorkerTriesInItsFirstAdjustedStep(start: Int, expected: [Int]) {
+    var schedule = TrialSchedule(in: run(steps: 6))
+    let tried = (start..<6).filter { schedule.isDue(at: $0, isAdjusted: $0 >= 3) }
+    #expect(tried == expected)
   }
 
   private func source(_ cause: Cause, worker: Int, balance: Balance = .adjusted) -> NetworkGradientSource {

@@ -54,7 +54,8 @@ package final class LabelAdjuster {
 
   /// Whether `fit(to:)` should get the logits of this gradient's batch. Call it once for each gradient.
   package func needsLogits(at gradient: Int, draw: Int, poison: Poison?) -> Bool {
-    draw == 0 && poison == nil && adjustment != nil && schedule?.isDue(at: gradient) == true
+    let isAdjusted = adjustment != nil
+    return draw == 0 && poison == nil && schedule?.isDue(at: gradient, isAdjusted: isAdjusted) == true
   }
 
   /// Fits the factor to the model's `logits`, by example and class, and without offsets.
