@@ -99,6 +99,17 @@ def four_sites():
         yield name, *cells
 
 
+def few_rounds():
+    """the same for twelve long rounds at four sites, without momentum or adjusted labels"""
+    rounds = "steps: 12, local_steps: 25, batch: 32, learning_rate: 0.1, momentum: {at: none}, balance: none"
+    job = MNIST + ONE_SERVER + fields("workers={count: 4, byzantine: 1}", f"training={{{rounds}, evaluate_every: 12}}")
+    yield "data", "average", *PRICE_COLUMNS[2:6]
+    for name, alpha in ("label skew", 0.3), ("strong label skew", 0.1):
+        skewed = job + dirichlet(alpha)
+        average = accuracy(skewed + fields("training.aggregation=average"), SEEDS)
+        yield f"MNIST, {name}", percent(average), *price_row(name, skewed)[2:6]
+
+
 def readme():
     """the first columns of `price` and `four-sites`"""
     yield "data", "servers and workers", "FedAvg, no attack", "ByzSGD, no attack", "ByzSGD, worst attack"
@@ -228,4 +239,4 @@ def backdoors():
         yield name, percent(accuracy(attacked, SEEDS)), success(attacked), success(job + attacking("backdoor:from=499"))
 
 
-TABLES = price, four_sites, readme, price_of_options, tuned_attack, unusual_data, hospitals, backdoors
+TABLES = price, four_sites, few_rounds, readme, price_of_options, tuned_attack, unusual_data, hospitals, backdoors

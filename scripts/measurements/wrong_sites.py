@@ -25,8 +25,7 @@ def named(job, seed):
     """The workers that a finding suspects, without those that attack."""
     summary = simulate(job, seed)
     honest = {worker["id"] for worker in summary["workers"] if worker["honest"]}
-    findings = [finding for finding in summary["findings"] if "hardly_used_worker" not in finding]
-    return {values.get("node") for finding in findings for values in finding.values()} & honest
+    return {values.get("node") for finding in summary["findings"] for values in finding.values()} & honest
 
 
 def row(data, title, cases, seeds):

@@ -145,6 +145,11 @@ public struct AggregationContext: Sendable {
   /// The number of elements of each tensor of an input, in their order. ``GuardedMinimumDiameterAveraging`` limits each
   /// tensor separately. If it is empty, an input counts as one tensor.
   public var tensorSizes: [Int] = []
+  /// The coefficient beta, from 0 to below 1, if each input is beta times its sender's previous one, plus a multiple of
+  /// a new gradient. ``GuardedMinimumDiameterAveraging`` needs it to recover these gradients.
+  public var momentum = 0.0
+  /// Nil outside of a run. Aggregations then count as the consecutive steps of a long one.
+  package var run: RunPosition?
   /// The state of the training, for a user's custom rule; nil for other rules.
   package var step: CustomFunction.StepFacts?
   /// The maximum number of threads. It does not affect the result.
@@ -165,6 +170,19 @@ public struct AggregationContext: Sendable {
   }
 }
 
+/// Where an aggregation is in a run.
+package struct RunPosition: Equatable, Sendable {
+  let step, steps: Int
+  /// Whether the inputs are g + beta m, where m is the sum that `AggregationContext.momentum` describes.
+  let isNesterov: Bool
+
+  package init(step: Int, of steps: Int, isNesterov: Bool = false) {
+    self.step = step
+    self.steps = steps
+    self.isNesterov = isNesterov
+  }
+}
+
 /// The result of an aggregation rule or a pre-aggregation.
 public struct Aggregate: Sendable {
   /// A vector as long as the inputs. The result of a rule never shares memory with an input.
@@ -173,10 +191,26 @@ public struct Aggregate: Sendable {
   /// The indices of the inputs that contributed, ascending.
   public let selected: [Int]
 
+  /// How much each of `selected` has counted, from 0.01 to 1. Most rules give 1 to all that they select.
+  public internal(set) var weights: [Double]
+
+  /// For each input, the factor from 0 to 1 by which its sender's past has lowered its weight. Empty if the rule does
+  /// not judge senders.
+  public internal(set) var standings: [Double] = []
+
   /// The result `vector`, to which the inputs at the indices `selected` contributed.
   public init(vector: Vector, selected: [Int]) {
     self.vector = vector
     self.selected = selected
+    weights = selected.map { _ in 1 }
+  }
+
+  /// The result of a rule that gives each input a weight. One with under a hundredth of the largest is not selected.
+  init(vector: Vector, weighting all: [Double], standings: [Double] = []) {
+    let largest = all.reduce(0, max)
+    self.init(vector: vector, selected: all.indices.filter { all[$0] >= largest / 100 })
+    weights = selected.map { all[$0] / largest }
+    self.standings = standings
   }
 }
 

@@ -42,7 +42,7 @@ public enum AggregationRules {
   public static let all: [RuleDescription<any AggregationRule>] = [
     .init(
       name: GuardedMinimumDiameterAveraging.name,
-      summary: "corrects the result of mda by the inputs' lasting deviations, and keeps it near honest values",
+      summary: "averages the inputs near the result of mda, weighted by how much their senders have helped the others",
       parameters: [
         .init(
           name: "weight", defaultValue: GuardedMinimumDiameterAveraging.defaultWeight,

@@ -8,12 +8,12 @@ import ByzNumerics
 /// | part | survives a restart | example |
 /// | --- | --- | --- |
 /// | ``saved``, one vector | yes, since checkpoints have it | ``CenteredClipping`` |
-/// | a ``RuleState`` of the rule's own type | no | ``GuardedMinimumDiameterAveraging`` |
+/// | a ``RuleState`` of the rule's own type | only its small records | ``GuardedMinimumDiameterAveraging`` |
 ///
 /// To keep a state for each sender, a rule reads ``AggregationContext/senders``, which is nil after bucketing.
 ///
 /// A rule's guarantee must also hold if its memory lacks some steps: a server that has caught up continues with an
-/// older memory, and one that has restarted with none.
+/// older memory, and one that has restarted with what its checkpoint has.
 public struct RuleMemory: Sendable {
   /// How many vectors a rule remembers, for estimates of memory and disk space.
   public struct Size: Sendable {
@@ -21,6 +21,10 @@ public struct RuleMemory: Sendable {
     public let savesVector: Bool
     /// The space that the rule's state takes for each sender if f > 0, as a multiple of an input's size.
     public let vectorsPerSender: Double
+    /// A run with fewer steps does not keep these vectors.
+    package var minSteps = 0
+    /// Whether the rule recovers gradients from momentums, which takes another vector for each sender with Nesterov's.
+    package var recoversGradients = false
 
     /// Declares whether a rule sets the saved vector, and how many vectors it keeps for each sender.
     public init(savesVector: Bool = false, vectorsPerSender: Double = 0) {
@@ -32,9 +36,10 @@ public struct RuleMemory: Sendable {
   /// The vector that is written to checkpoints, and so survives a restart. It is as long as an input, or nil if the
   /// rule has saved none.
   public var saved: Vector?
-  /// The rule's own state, which checkpoints omit. In an empty memory, it is nil until the rule calls
-  /// ``withState(_:)``.
+  /// The rule's own state. In an empty memory, it is nil until the rule calls ``withState(length:_:)``.
   public private(set) var state: (any RuleState)?
+  /// The records from which the first state is made.
+  private var restored: [Int: Vector] = [:]
 
   /// Makes a memory with these contents. Without arguments, it is the empty memory before the first aggregation.
   public init(saved: Vector? = nil, state: (any RuleState)? = nil) {
@@ -46,12 +51,24 @@ public struct RuleMemory: Sendable {
   /// new one, which replaces any other.
   ///
   /// During the call, the memory keeps no second reference to the state, so changing it causes no copy.
-  public mutating func withState<State: RuleState, Result>(_ body: (inout State) -> Result) -> Result {
-    var taken = state as? State ?? State()
+  ///
+  /// - Parameters:
+  ///   - length: d, the number of elements of an input, for a state that is made from records.
+  ///   - body: reads or changes the state.
+  /// - Returns: the result of `body`.
+  public mutating func withState<State: RuleState, Result>(length: Int = 0, _ body: (inout State) -> Result) -> Result {
+    var taken = state as? State ?? State(records: restored, length: length)
     state = nil
+    restored = [:]
     defer { state = taken }
     return body(&taken)
   }
+
+  /// The state's ``RuleState/records(withVectors:)``.
+  package func records(withVectors: Bool) -> [Int: Vector] { state?.records(withVectors: withVectors) ?? restored }
+
+  /// Lets the state begin with these finite `records`, unless there is one already.
+  package mutating func restore(_ records: [Int: Vector]) { if state == nil { restored = records } }
 
   /// Tells the state, if there is one, how a gather has moved the server's model.
   ///
@@ -64,7 +81,10 @@ public struct RuleMemory: Sendable {
   /// See `RuleState.identity`.
   package var identity: [UInt64]? {
     let ofSaved = [saved?.identity ?? 0]
-    guard let state else { return ofSaved }
+    guard let state else {
+      let records = restored.sorted { $0.key < $1.key }
+      return ofSaved + records.flatMap { [.max, UInt64($0)] + $1.elements.map { UInt64($0.bitPattern) } }
+    }
     return state.identity.map { ofSaved + $0 }
   }
 }
@@ -80,9 +100,14 @@ public protocol RuleState: Sendable {
   ///   learning rate times the aggregate.
   mutating func noteGather(_ move: GatherMove?)
 
-  /// For reports: how much the sender of each input of the last aggregation counts in the long run, from 0 to 1. Empty
-  /// if the rule has no such weights.
-  var senderWeights: [Double] { get }
+  /// The state that has given these ``records(withVectors:)``, for inputs of `length` elements. Records are finite, but
+  /// may come from a damaged file.
+  init(records: [Int: Vector], length: Int)
+
+  /// By sender: what the state knows of it, as finite numbers that only the rule can read.
+  ///
+  /// - Parameter withVectors: false for checkpoints, which take only what does not grow with the model.
+  func records(withVectors: Bool) -> [Int: Vector]
 
   /// The vectors that affect later aggregates, in the same order on all servers. Servers that agree on their inputs
   /// compare the hashes of these to detect that their states differ.
@@ -97,8 +122,11 @@ extension RuleState {
   /// By default, a gather leaves the state unchanged.
   public mutating func noteGather(_ move: GatherMove?) {}
 
-  /// Empty by default: the rule reports no weights for its senders.
-  public var senderWeights: [Double] { [] }
+  /// By default, the state before the first aggregation.
+  public init(records: [Int: Vector], length: Int) { self.init() }
+
+  /// Empty by default, so the state does not survive a restart.
+  public func records(withVectors: Bool) -> [Int: Vector] { [:] }
 
   /// Empty by default, so servers do not detect differences between their states.
   public var vectors: [Vector] { [] }

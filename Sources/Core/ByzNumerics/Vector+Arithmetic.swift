@@ -138,11 +138,16 @@ extension Vector {
   }
 
   /// The elements of both vectors, one after the other.
-  package func joined(with other: Vector) -> Vector {
-    Vector(uninitialized: count + other.count) { result in
-      guard let target = result.baseAddress else { return }
-      decode(0..<count, to: target)
-      other.decode(0..<other.count, to: target + count)
+  package func joined(with other: Vector) -> Vector { Vector(joining: [self, other]) }
+
+  /// The elements of all `parts`, one after the other.
+  package convenience init(joining parts: [Vector]) {
+    self.init(uninitialized: parts.reduce(0) { $0 + $1.count }) { result in
+      guard var target = result.baseAddress else { return }
+      for part in parts {
+        part.decode(0..<part.count, to: target)
+        target += part.count
+      }
     }
   }
 }

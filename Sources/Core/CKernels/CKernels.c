@@ -95,6 +95,13 @@ void byz_pair_sums(
   CALL(pair_sums, term, rows, count, wanted, length, (doubles8 *)scratch, sums);
 }
 
+void byz_helps(
+  enum byz_instructions instructions, const float *const *momentums, const float *const *previous, float factor,
+  size_t jurors, const float *const *rows, size_t count, size_t length, double *scratch, double *sums
+) {
+  CALL(helps, momentums, previous, factor, jurors, rows, count, length, (doubles8 *)scratch, sums);
+}
+
 void byz_moments(
   enum byz_instructions instructions, const float *const *rows, size_t count, size_t length, float *means,
   float *deviations
@@ -165,11 +172,11 @@ void byz_fold_sorted(
   CALL(fold_sorted, fold, dropped, network, rows, count, length, scratch, result);
 }
 
-void byz_guard_center(
-  enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, float *clamped,
-  float *excess
+void byz_clamp(
+  enum byz_instructions instructions, struct byz_network network, const float *const *rows, size_t count,
+  size_t dropped, size_t length, void *scratch, const float *elements, float *result
 ) {
-  CALL(guard_center, guard, length, scratch, clamped, excess);
+  CALL(clamp, network, rows, count, dropped, length, scratch, elements, result);
 }
 
 double byz_update_distances(enum byz_instructions instructions, struct byz_distance_update update, size_t length) {

@@ -51,21 +51,28 @@ INLINE void NAME(add_tile)(
   }
 }
 
+// Like `add_tile`, for any `count`.
+INLINE void NAME(add_tiles)(
+  enum byz_pair_term term, const doubles8 *left, int rows, const doubles8 *right, size_t count, size_t steps,
+  double *results, size_t stride
+) {
+  size_t column = 0;
+  for (; column + 4 <= count; column += 4) {
+    NAME(add_tile)(term, left, rows, right + STEPS * column, 4, steps, results + column, stride);
+  }
+  switch (count - column) {
+    case 1: NAME(add_tile)(term, left, rows, right + STEPS * column, 1, steps, results + column, stride); break;
+    case 2: NAME(add_tile)(term, left, rows, right + STEPS * column, 2, steps, results + column, stride); break;
+    case 3: NAME(add_tile)(term, left, rows, right + STEPS * column, 3, steps, results + column, stride); break;
+  }
+}
+
 // Adds one block's contribution to `rows` rows of the result matrix, starting at row `first` and column `first`.
 INLINE void NAME(add_rows)(
   enum byz_pair_term term, const doubles8 *blocks, size_t first, int rows, size_t count, size_t steps, double *sums
 ) {
-  const doubles8 *left = blocks + STEPS * first;
-  double *results = sums + count * first;
-  size_t column = first;
-  for (; column + 4 <= count; column += 4) {
-    NAME(add_tile)(term, left, rows, blocks + STEPS * column, 4, steps, results + column, count);
-  }
-  switch (count - column) {
-    case 1: NAME(add_tile)(term, left, rows, blocks + STEPS * column, 1, steps, results + column, count); break;
-    case 2: NAME(add_tile)(term, left, rows, blocks + STEPS * column, 2, steps, results + column, count); break;
-    case 3: NAME(add_tile)(term, left, rows, blocks + STEPS * column, 3, steps, results + column, count); break;
-  }
+  const doubles8 *start = blocks + STEPS * first;
+  NAME(add_tiles)(term, start, rows, start, count - first, steps, sums + count * first + first, count);
 }
 
 INLINE void NAME(add_block)(
@@ -96,5 +103,34 @@ static void NAME(pair_sums)(
   }
   for (size_t first = 0; first < count; first++) {
     for (size_t second = 0; second < first; second++) sums[count * first + second] = sums[count * second + first];
+  }
+}
+
+static void NAME(helps)(
+  const float *const *momentums, const float *const *previous, float factor, size_t jurors, const float *const *rows,
+  size_t count, size_t length, doubles8 *scratch, double *sums
+) {
+  const enum byz_pair_term term = byz_pair_term_product;
+  doubles8 *gradients = scratch + STEPS * count;
+  for (size_t index = 0; index < jurors * count; index++) sums[index] = 0;
+  for (size_t start = 0; start < length; start += byz_distance_block) {
+    size_t rest = length - start;
+    size_t inBlock = rest < byz_distance_block ? rest : byz_distance_block;
+    for (size_t row = 0; row < count; row++) NAME(widen)(rows[row] + start, inBlock, scratch + STEPS * row);
+    for (size_t juror = 0; juror < jurors; juror++) {
+      // Floats, so that their products are exact. Halves cannot overflow.
+      float gradient[byz_distance_block];
+      for (size_t index = 0; index < inBlock; index++) {
+        gradient[index] = 0.5f * momentums[juror][start + index] - 0.5f * factor * previous[juror][start + index];
+      }
+      NAME(widen)(gradient, inBlock, gradients + STEPS * juror);
+    }
+    size_t steps = (inBlock + 7) / 8, juror = 0;
+    for (; LANES == 16 && juror + 4 <= jurors; juror += 4) {
+      NAME(add_tiles)(term, gradients + STEPS * juror, 4, scratch, count, steps, sums + count * juror, count);
+    }
+    for (; juror < jurors; juror++) {
+      NAME(add_tiles)(term, gradients + STEPS * juror, 1, scratch, count, steps, sums + count * juror, count);
+    }
   }
 }

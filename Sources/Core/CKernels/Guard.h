@@ -5,37 +5,31 @@ INLINE NAME(floats) NAME(clamped)(NAME(floats) block, NAME(floats) low, NAME(flo
   return block < high ? block : high;
 }
 
-INLINE void NAME(guard_block)(
-  struct byz_guard guard, size_t start, size_t inBlock, size_t parts, NAME(floats) *values, float *clamped,
-  float *excess
+INLINE void NAME(clamp_block)(
+  struct byz_network network, const float *const *rows, size_t count, size_t dropped, size_t start, size_t inBlock,
+  size_t parts, NAME(floats) *values, const float *elements, float *result
 ) {
-  NAME(sort_block)(guard.network, guard.rows, guard.count, start, inBlock, parts, values);
+  NAME(sort_block)(network, rows, count, start, inBlock, parts, values);
   for (size_t part = 0; part < parts; part++) {
     size_t at = start + LANES * part;
-    NAME(floats) mean = {0};
-    for (size_t row = 0; row < guard.count; row++) {
-      mean += guard.shares[row] * NAME(load)(guard.deviations[row] + at, inBlock);
-    }
-    mean = NAME(clamped)(mean, -FLT_MAX, FLT_MAX);
-    NAME(floats) wanted = NAME(load)(guard.center + at, inBlock) + guard.weight * mean;
-    NAME(floats) low = values[PARTS * guard.dropped + part];
-    NAME(floats) high = values[PARTS * (guard.count - 1 - guard.dropped) + part];
+    NAME(floats) low = values[PARTS * dropped + part];
+    NAME(floats) high = values[PARTS * (count - 1 - dropped) + part];
     // Adding +0 turns -0 into +0, since the sort does not order zeros by their sign.
-    NAME(floats) within = NAME(clamped)(wanted, low, high) + 0.0f;
-    NAME(store)(within, clamped + at, inBlock);
-    NAME(store)(wanted - within, excess + at, inBlock);
+    NAME(store)(NAME(clamped)(NAME(load)(elements + at, inBlock), low, high) + 0.0f, result + at, inBlock);
   }
 }
 
-static void NAME(guard_center)(
-  struct byz_guard guard, size_t length, NAME(floats) *scratch, float *clamped, float *excess
+static void NAME(clamp)(
+  struct byz_network network, const float *const *rows, size_t count, size_t dropped, size_t length,
+  NAME(floats) *scratch, const float *elements, float *result
 ) {
   size_t start = 0;
   for (; start + PARTS * LANES <= length; start += PARTS * LANES) {
-    NAME(guard_block)(guard, start, LANES, PARTS, scratch, clamped, excess);
+    NAME(clamp_block)(network, rows, count, dropped, start, LANES, PARTS, scratch, elements, result);
   }
   for (; start < length; start += LANES) {
-    NAME(guard_block)(guard, start, length - start < LANES ? length - start : LANES, 1, scratch, clamped, excess);
+    size_t inBlock = length - start < LANES ? length - start : LANES;
+    NAME(clamp_block)(network, rows, count, dropped, start, inBlock, 1, scratch, elements, result);
   }
 }
 
@@ -45,7 +39,7 @@ INLINE void NAME(distance_block)(struct byz_distance_update update, size_t start
   shorts16 stored = 0;
   memcpy(&row, update.row + start, inBlock * sizeof(float));
   memcpy(&center, update.center + start, inBlock * sizeof(float));
-  memcpy(&stored, (const uint16_t *)update.previous + start, inBlock * sizeof(uint16_t));
+  if (update.previous != NULL) memcpy(&stored, (const uint16_t *)update.previous + start, inBlock * sizeof(uint16_t));
   floats16 distance = __builtin_elementwise_abs(row - center);
   floats16 previous = (floats16)(__builtin_convertvector(stored, words16) << 16);
   // These two limits keep all products above the subnormal numbers, with which processors are slow.

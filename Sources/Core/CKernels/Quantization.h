@@ -178,7 +178,8 @@ static void NAME(quantize)(int bits, uint64_t step, const float *elements, size_
 
 static void NAME(dequantize)(int bits, uint64_t step, const char *blocks, size_t start, size_t length, float *result) {
   NAME(part) signs[PARTS];
-  NAME(draw_signs)(step, signs);
+  // Drawing them takes longer than decoding a few elements.
+  if (bits < 8) NAME(draw_signs)(step, signs);
   blocks += start / byz_quantized_block * byz_block_bytes(bits);
   for (size_t skipped = start % byz_quantized_block; length > 0; skipped = 0, blocks += byz_block_bytes(bits)) {
     size_t count = length < byz_quantized_block - skipped ? length : byz_quantized_block - skipped;

@@ -10,7 +10,8 @@ extension MetricsLine {
     let omitted, steps, spent: Int?
     let nonfinite_steps, unusable_examples, resets: Int?
     let generation, at_step, repeated_steps, highest_step: Int?
-    let arrived, used: [Int]?
+    let arrived, demoted_steps: [Int]?
+    let used: [Double]?
     let resumed, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, few_inputs: Int?
     let claimed_by: [String]?
     let server, reason: String?
@@ -18,7 +19,7 @@ extension MetricsLine {
     let metrics: [String: Double]?
     let sample: ValidationSample?
     let sent: [String: TrafficCounters.Sent]?
-    let momentums: [String: [String: Int]]?
+    let momentums: [String: [String: Double]]?
   }
 
   // swift-format-ignore: AlwaysUseLowerCamelCase
@@ -27,10 +28,10 @@ extension MetricsLine {
     let step: Int
     let seconds, loss: Double?
     let few_inputs: Int?
-    let workers, selected, adopted, servers: [String]?
+    let workers, selected, demoted, adopted, servers: [String]?
     let source: String?
     let projection: [Float]?
-    let distances, noise: [Double]?
+    let distances, noise, weights: [Double]?
   }
 
   private static let decoder = JSONDecoder()
@@ -83,7 +84,8 @@ extension MetricsLine {
       }
     }
     return .updated(
-      step: step, workers: nodes(fields.workers), selected: nodes(fields.selected),
+      step: step, workers: nodes(fields.workers),
+      selected: Selection(nodes(fields.selected), weights: fields.weights ?? [], demoted: nodes(fields.demoted)),
       projection: fields.projection ?? [], noise: fields.noise ?? [], hasFewInputs: fields.few_inputs == 1)
   }
 
@@ -107,8 +109,12 @@ extension MetricsLine {
       for (name, numbers) in momentums {
         var counts = MomentumCounts()
         for field in MomentumCounts.fields {
-          guard let number = numbers[field.name] else { return nil }
+          guard let number = numbers[field.name].flatMap({ Int(exactly: $0) }) else { return nil }
           counts[keyPath: field.path] = number
+        }
+        for sum in MomentumCounts.sums {
+          guard let number = numbers[sum.name] else { return nil }
+          counts[keyPath: sum.path] = number
         }
         if let worker = NodeID(name) { workers[worker] = counts }
       }
@@ -116,7 +122,8 @@ extension MetricsLine {
     }
     if let step = fields.omitted, let steps = fields.steps {
       let tally = Tally(
-        steps: steps, arrived: fields.arrived ?? [], used: fields.used ?? [], fewInputs: fields.few_inputs ?? 0)
+        steps: steps, arrived: fields.arrived ?? [], used: fields.used ?? [], demoted: fields.demoted_steps,
+        fewInputs: fields.few_inputs ?? 0)
       return .omitted(step: step, tally, bestAccuracy: fields.best_accuracy)
     }
     if let steps = fields.nonfinite_steps, let examples = fields.unusable_examples, let resets = fields.resets {

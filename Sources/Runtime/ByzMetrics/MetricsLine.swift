@@ -45,7 +45,7 @@ package enum MetricsEvent: Equatable, Sendable {
   /// steps, is the variance to norm of honest momentums, and then that of gradients if it is known. For
   /// `hasFewInputs`, see `InputReport.few`.
   case updated(
-    step: Int, workers: [NodeID], selected: [NodeID], projection: [Float] = [], noise: [Double] = [],
+    step: Int, workers: [NodeID], selected: Selection, projection: [Float] = [], noise: [Double] = [],
     hasFewInputs: Bool = false)
   /// A lagging server adopted the median of `servers`' models.
   case adopted(step: Int, servers: [NodeID])
@@ -124,7 +124,9 @@ extension MetricsLine {
     case .updated(let step, let workers, let selected, let projection, let noise, let hasFewInputs):
       add("step", step.description)
       add("workers", workers)
-      add("selected", selected)
+      add("selected", selected.workers)
+      if selected.weights.contains(where: { $0 < 1 }) { add("weights", selected.weights.map { Float($0) }) }
+      if !selected.demoted.isEmpty { add("demoted", selected.demoted) }
       add("projection", projection)
       add("noise", noise.map { Float($0) })
       if hasFewInputs { add("few_inputs", "1") }
@@ -160,7 +162,8 @@ extension MetricsLine {
       add("counted", step.description)
       let objects = workers.sorted { $0.key < $1.key }.map { worker, counts in
         let fields = MomentumCounts.fields.map { "\"\($0.name)\":\(counts[keyPath: $0.path])" }
-        return "\"\(worker)\":{\(fields.joined(separator: ","))}"
+        let sums = MomentumCounts.sums.map { "\"\($0.name)\":\(counts[keyPath: $0.path])" }
+        return "\"\(worker)\":{\((fields + sums).joined(separator: ","))}"
       }
       add("momentums", "{\(objects.joined(separator: ","))}")
     case .evaluated(let step, let accuracy, let loss, let metrics, let sample):
@@ -177,8 +180,10 @@ extension MetricsLine {
     case .omitted(let step, let tally, let bestAccuracy):
       add("omitted", step.description)
       add("steps", tally.steps.description)
-      for (key, counts) in [("arrived", tally.arrived), ("used", tally.used)] where !counts.isEmpty {
-        add(key, "[\(counts.map(\.description).joined(separator: ","))]")
+      if !tally.arrived.isEmpty { add("arrived", "[\(tally.arrived.map(\.description).joined(separator: ","))]") }
+      if !tally.used.isEmpty { add("used", "[\(tally.used.map(\.description).joined(separator: ","))]") }
+      if tally.demoted.contains(where: { $0 > 0 }) {
+        add("demoted_steps", "[\(tally.demoted.map(\.description).joined(separator: ","))]")
       }
       if tally.fewInputs > 0 { add("few_inputs", tally.fewInputs.description) }
       if let bestAccuracy { add("best_accuracy", bestAccuracy) }

@@ -8,15 +8,18 @@ package struct Tally: Equatable, Sendable {
   package var steps = 0
   /// By peer: the number of steps in which its vector arrived in time.
   package var arrived: [Int] = []
-  /// By worker: the number of steps in which the rule used its momentum. Empty for a worker's steps.
-  package var used: [Int] = []
+  /// By worker: the sum of its momentum's weights in the rule, each from 0 to 1. Empty for a worker's steps.
+  package var used: [Double] = []
+  /// By worker: the number of steps in which it had lost its standing. As long as `used`.
+  package var demoted: [Int] = []
   /// The number of steps with `InputReport.few`.
   package var fewInputs = 0
 
-  package init(steps: Int = 0, arrived: [Int] = [], used: [Int] = [], fewInputs: Int = 0) {
+  package init(steps: Int = 0, arrived: [Int] = [], used: [Double] = [], demoted: [Int]? = nil, fewInputs: Int = 0) {
     self.steps = steps
     self.arrived = arrived
     self.used = used
+    self.demoted = demoted ?? used.map { _ in 0 }
     self.fewInputs = fewInputs
   }
 }
@@ -25,7 +28,8 @@ extension Tally {
   /// No steps of a node with `role`.
   package init(of role: Role, in quorums: Quorums) {
     arrived = Array(repeating: 0, count: (role == .server ? quorums.workers : quorums.servers).indexLimit)
-    used = role == .server ? arrived : []
+    demoted = role == .server ? arrived : []
+    used = demoted.map { _ in 0 }
   }
 
   /// Counts the step in `event`, if it has one. Skips unknown and repeated peers, since the event may be untrusted.
@@ -39,8 +43,13 @@ extension Tally {
     switch event {
     case .updated(_, let workers, let selected, _, _, let hasFewInputs) where !used.isEmpty:
       if hasFewInputs { fewInputs += 1 }
-      count(workers + selected, .worker, in: &arrived)
-      count(selected, .worker, in: &used)
+      count(workers + selected.workers + selected.demoted, .worker, in: &arrived)
+      count(selected.demoted, .worker, in: &demoted)
+      let before = used
+      for (worker, weight) in zip(selected.workers, selected.weights)
+      where worker.role == .worker && before.indices.contains(worker.index) {
+        used[worker.index] = Selection.rounded(before[worker.index] + weight)
+      }
     case .estimated(_, _, let servers, _, _) where used.isEmpty: count(servers, .server, in: &arrived)
     default: return
     }
@@ -55,12 +64,16 @@ extension Tally {
     steps += other.steps
     fewInputs += other.fewInputs
     add(other.arrived, to: &arrived)
-    add(other.used, to: &used)
+    add(other.demoted, to: &demoted)
+    for index in 0..<min(used.count, other.used.count) {
+      used[index] = Selection.rounded(used[index] + other.used[index])
+    }
   }
 
   /// Whether a node can have these counts after `step` steps.
   package func isPossible(at step: Int) -> Bool {
     steps >= 0 && steps <= step && used.count <= arrived.count && arrived.allSatisfy { $0 >= 0 && $0 <= steps }
-      && zip(used, arrived).allSatisfy { $0 >= 0 && $0 <= $1 } && 0...steps ~= fewInputs
+      && demoted.count == used.count && zip(demoted, arrived).allSatisfy { $0 >= 0 && $0 <= $1 }
+      && zip(used, arrived).allSatisfy { $0 >= 0 && $0 <= Double($1) } && 0...steps ~= fewInputs
   }
 }

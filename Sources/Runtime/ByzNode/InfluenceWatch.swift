@@ -3,7 +3,7 @@ import ByzProtocol
 import ByzRunStore
 import ByzTopology
 
-/// Warns in a worker's log if it is slow, or if servers rarely use its momentums. The counts are medians of those that
+/// Warns in a worker's log if it is slow, or if its momentums count little. The counts are medians of those that
 /// servers report.
 struct InfluenceWatch {
   private let worker: NodeID
@@ -46,8 +46,9 @@ struct InfluenceWatch {
   /// A summary of the run for the log; nil if servers have sent no counts.
   var conclusion: String? {
     guard latest.steps > 0 else { return nil }
-    func share(_ count: Int) -> String { percent(Double(count) / Double(latest.steps)) }
-    return "in \(latest.steps) counted steps, the work of \(worker) was in time in \(share(latest.inTime)), and was "
-      + "used in \(share(latest.used)) (the median worker's in \(share(latest.medianUsed)))"
+    let steps = Double(latest.steps)
+    let inTime = percent(Double(latest.inTime) / steps)
+    return "in \(latest.steps) counted steps, the work of \(worker) was in time in \(inTime), and had a mean weight of "
+      + "\(weightText(latest.used / steps)) (the median worker's: \(weightText(latest.medianUsed / steps)))"
   }
 }

@@ -103,18 +103,25 @@ extension Topology {
 
   private var retained: Double { Double(protocolConfiguration.settings.retainedSteps) }
 
+  /// What the rule's state takes for each worker, in vectors of full precision.
+  private var rememberedPerWorker: Double {
+    guard let size = rule.memorySize else { return 0 }
+    let isNesterov = training.momentum?.form == .nesterov && training.momentum?.location == .worker
+    return (training.steps < size.minSteps ? 0 : size.vectorsPerSender) + (size.recoversGradients && isNesterov ? 1 : 0)
+  }
+
   /// In vectors of full precision.
   private var serverVectors: Footprint {
     let workers = Double(quorums.workers.count)
     let otherServers = Double(quorums.servers.count - 1)
     let gathersPerStep = otherServers > 0 ? 1 / Double(training.gatherEvery) : 0
-    let remembered = quorums.workers.byzantine > 0 ? workers * (rule.memorySize?.vectorsPerSender ?? 0) : 0
+    let remembered = quorums.workers.byzantine > 0 ? workers * rememberedPerWorker : 0
     // Servers with equal models send only their hashes.
     let gathered = agreesOnInputs ? 0 : otherServers
     // Two stages of the aggregate, and the new model.
     let results = 3 + Double(training.optimizerVectors(at: .server))
     var counts = Footprint()
-    // The next momentums can arrive while those of a step are measured, and the models of a gather before it.
+    // The momentums of a step stay until the next ones have judged them. The models of a gather can arrive before it.
     counts.received = 2 * workers * travelling + gathered
     counts.computed = results + remembered + gatheredState
     // The models of R steps and of their gathers, and one that is being evaluated.

@@ -19,8 +19,7 @@ import ByzNumerics
 ///   - f: how many of the vectors may be Byzantine.
 ///   - seed: for pre-aggregations that draw numbers.
 ///   - previous: the previous aggregate, for rules that use it; may be null.
-///   - histories: for each vector, a pointer to 2 d + 1 elements in which `guarded-mda` remembers its sender. They are
-///     zeros at first. May be null.
+///   - memory: what the rule has kept of earlier rounds; may be null.
 ///   - tensorSizes: the number of elements of each tensor of a vector.
 ///   - tensorCount: the number of tensors.
 ///   - threads: the maximum number of threads.
@@ -31,7 +30,7 @@ import ByzNumerics
 @_cdecl("byzsgd_aggregate")
 public func aggregate(
   vectors: UnsafePointer<UnsafePointer<Float>?>?, count: Int, dimension: Int, rule: UnsafePointer<CChar>?, f: Int,
-  seed: UInt64, previous: UnsafePointer<Float>?, histories: UnsafePointer<UnsafeMutablePointer<Float>>?,
+  seed: UInt64, previous: UnsafePointer<Float>?, memory: UnsafeRawPointer?,
   tensorSizes: UnsafePointer<Int>?, tensorCount: Int, threads: Int, result: UnsafeMutablePointer<Float>?,
   text: UnsafeMutablePointer<CChar>?, capacity: Int
 ) -> Int32 {
@@ -42,24 +41,41 @@ public func aggregate(
     guard (0..<count).contains(f) else { throw CallFailure("f must be from 0 to n - 1, but n = \(count) and f = \(f)") }
     guard (1...1000).contains(threads) else { throw CallFailure("threads must be from 1 to 1000, not \(threads)") }
     let saved = try previous.map { try vectorOfCaller($0, dimension, "previous") }
-    let rows = Array(UnsafeBufferPointer(start: histories, count: histories == nil ? 0 : count))
-    let given = try rows.enumerated().map { index, row in
-      let name = "the memory of vector \(index)"
-      return SenderHistory(
-        deviation: try vectorOfCaller(row, dimension, name),
-        squares: try vectorOfCaller(row + dimension, SenderHistory.squaresCount(for: dimension), name))
-    }
-    var memory = RuleMemory(saved: saved, state: GuardedMinimumDiameterAveraging.State(histories: given))
-    var context = AggregationContext(
-      seed: seed, senders: rows.isEmpty ? nil : Array(rows.indices), threads: Forks.isChild ? 1 : threads)
+    let kept = memory?.load(as: CallerMemory.self)
+    var memory = RuleMemory(saved: saved)
+    memory.restore(try kept?.checkedRecords() ?? [:])
+    let senders = kept.map { Array(UnsafeBufferPointer(start: $0.senders, count: count)) }
+    var context = AggregationContext(seed: seed, senders: senders, threads: Forks.isChild ? 1 : threads)
     context.tensorSizes = Array(UnsafeBufferPointer(start: tensorSizes, count: tensorCount))
+    context.momentum = kept?.momentum ?? 0
     try rule.aggregate(inputs, tolerating: f, in: context, updating: &memory).vector.copy(to: result)
-    let updated = memory.histories(of: rows.indices) ?? given
-    for index in rows.indices where updated[index].deviation !== given[index].deviation {
-      try updated[index].deviation.copy(to: rows[index])
-      try updated[index].squares.copy(to: rows[index] + dimension)
+    for (sender, record) in kept == nil ? [:] : memory.records(withVectors: true) {
+      record.withUnsafeBufferPointer { kept?.keep(sender, $0.baseAddress, $0.count) }
     }
     return ""
+  }
+}
+
+/// What a caller keeps for a rule between rounds: for each sender, a *record* of floats that only the rule can read.
+/// Its layout is that of a C structure with these members, each of 8 bytes.
+private struct CallerMemory {
+  /// The number of the sender of each vector, from 0 to 2^24.
+  let senders: UnsafePointer<Int>
+  /// `AggregationContext.momentum`.
+  let momentum: Double
+  /// The number of records, and the sender, the elements and the length of each.
+  let count: Int
+  let owners: UnsafePointer<Int>
+  let records: UnsafePointer<UnsafePointer<Float>?>
+  let lengths: UnsafePointer<Int>
+  /// Gets the sender, the elements and the length of each new record. It must copy the elements.
+  let keep: @convention(c) (Int, UnsafePointer<Float>?, Int) -> Void
+
+  func checkedRecords() throws(CallFailure) -> [Int: Vector] {
+    guard 0..<1 ~= momentum else { throw CallFailure("momentum must be from 0 to below 1, not \(momentum)") }
+    var checked: [Int: Vector] = [:]
+    for index in 0..<count { checked[owners[index]] = try vectorOfCaller(records[index], lengths[index], "memory") }
+    return checked
   }
 }
 

@@ -26,8 +26,10 @@ public func catalogue(
       )
     }
     let rules = try AggregationRules.all.filter { $0.name != FederatedAveraging.name }.map { entry in
+      let plain = try entry.make()
       let described = JSONValue(entry.name, entry.summary, entry.parameters).adding([
-        "condition": .text(entry.condition), "coordinatewise": .bool(try entry.make().isCoordinatewise),
+        "condition": .text(entry.condition), "coordinatewise": .bool(plain.isCoordinatewise),
+        "remembers": plain.memorySize.map { .text($0.savesVector ? "aggregate" : "senders") } ?? .null,
       ])
       if n < 0 { return described }
       let rule = try AggregationRules.rule(spelled: steps.isEmpty ? entry.name : "\(entry.name)\n\(steps)")

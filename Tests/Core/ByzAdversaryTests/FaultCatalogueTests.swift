@@ -108,8 +108,8 @@ import Testing
     ("sign-flip", .worker(0), ["scale": 1], "'sign-flip' has no parameter 'scale'; it has from, until"),
     (
       "little-is-enough", .worker(0), ["y": 1, "x": 1],
-      "'little-is-enough' has no parameter 'x'; it has z, search, disguise, rounding, known, batches, absent, from, "
-        + "until"
+      "'little-is-enough' has no parameter 'x'; it has z, search, disguise, rounding, throttle, lie, flatter, skip, "
+        + "strike, known, batches, absent, from, until"
     ),
     (
       "little-is-enough", .server(0), ["z": 1, "known": 3],

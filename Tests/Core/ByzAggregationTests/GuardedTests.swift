@@ -9,10 +9,13 @@ import Testing
 
   /// A memory with these deviations, and no usual distances.
   private func memory(with deviations: [Vector?]) -> RuleMemory {
-    let histories = deviations.map { deviation in
-      deviation.map { SenderHistory(deviation: $0, squares: SenderHistory(emptyOf: $0.count).squares) }
+    var memory = RuleMemory()
+    var records: [Int: Vector] = [:]
+    for (sender, deviation) in deviations.enumerated() {
+      records[sender] = deviation.map { Vector(joining: [Vector([0]), $0, SenderHistory(emptyOf: $0.count).squares]) }
     }
-    return RuleMemory(state: GuardedMinimumDiameterAveraging.State(histories: histories))
+    memory.restore(records)
+    return memory
   }
 
   private func aggregate(
@@ -31,21 +34,35 @@ import Testing
     DistanceMatrix(squaredBetween: points).guardWeights(tolerating: f)
   }
 
-  @Test func theExample() {
-    let inputs = [0, 1, 2, 9].map { Vector([$0]) }
-    let result = rule.aggregate(inputs, tolerating: 1)
-    #expect(result.vector == Vector([1]) && result.selected == [0, 1, 2])
-    for (deviation, expected) in [(4, 1.4), (40, 2.2)] as [(Float, Float)] {
-      var memory = memory(with: inputs.map { _ in Vector([deviation]) })
-      #expect(aggregate(inputs, f: 1, updating: &memory) == Vector([expected]))
-    }
+  /// MDA would drop the last of the four.
+  @Test func allInputsNearTheCenterCount() {
+    let near = [[3, 0, 0, 0], [0, 3, 0, 0], [0, 0, 3, 0], [0, 0, 0, 3.3]].map { Vector($0) }
+    let result = rule.aggregate(near, tolerating: 1)
+    #expect(result.selected == [0, 1, 2, 3])
+    #expect(result.weights.allSatisfy { $0 > 0.85 }, "\(result.weights)")
+    #expect(rule.aggregate(near.dropLast() + [near[3].scaled(by: 100)], tolerating: 1).selected == [0, 1, 2])
   }
 
   /// The outlier decides which honest value is the median.
   @Test func noInputOfAMedianIsUnused() {
-    let result = rule.aggregate([0, 1, 9].map { Vector([$0]) }, tolerating: 1)
-    #expect(result.vector == Vector([0.9]))
-    #expect(result.selected == [0, 1, 2])
+    let result = rule.aggregate([0, 1, 900].map { Vector([$0]) }, tolerating: 1)
+    #expect(0.8...1 ~= result.vector[0])
+    #expect(result.weights == [1, 1, 1])
+  }
+
+  @Test func aShortRunKeepsNoVectorsOfItsOwn() {
+    var generator = SeededGenerator(seed: 1)
+    for (steps, expected) in [(49, 0), (50, 8)] {
+      var memory = RuleMemory()
+      var context = AggregationContext(senders: [0, 1, 2, 3])
+      for step in 0..<3 {
+        context.run = RunPosition(step: step, of: steps)
+        let inputs = (0..<4).map { _ in Vector((0..<1000).map { _ in generator.normal() }) }
+        let result = rule.aggregate(inputs, tolerating: 1, in: context, updating: &memory)
+        #expect((result.vector == rule.aggregate(inputs, tolerating: 1).vector) == (step == 0 || expected == 0))
+      }
+      #expect(memory.vectors.count { $0.count > 500 } == 4 + expected)
+    }
   }
 
   /// The formula, in doubles.
@@ -58,19 +75,28 @@ import Testing
 
     private func robustMaximum(_ values: [Double]) -> Double { values.sorted(by: >)[f] }
 
-    mutating func aggregate(_ inputs: [Vector], of senders: [Int]) -> [Double] {
+    mutating func aggregate(_ inputs: [Vector], of senders: [Int], standings s: [Double]) -> [Double] {
       let x = inputs.map { $0.elements.map(Double.init) }
       let coordinates = x[0].indices
-      let center = MinimumDiameterAveraging().aggregate(inputs, tolerating: f).vector
-      let lasting = senders.map { deviations[$0] }
-      let v = DistanceMatrix(squaredBetween: lasting.map { Vector($0.map(Float.init)) }).guardWeights(tolerating: f)
-      let wanted = coordinates.map { k -> Double in
-        let sum: Double = zip(v, lasting).reduce(0) { $0 + $1.0 * $1.1[k] }
-        return Double(center[k]) + 0.1 * sum / v.reduce(0, +)
+      let closest = MinimumDiameterAveraging().aggregate(inputs, tolerating: f).selected
+      let p = DistanceMatrix(squaredBetween: inputs).guardFit(tolerating: f, from: closest, standings: s)
+      let c = x.indices.map { i -> Double in
+        let nearness: Double = 2 * (p.squaredRadius / p.squares[i]).squareRoot()
+        return s[i] * p.weights[i].squareRoot() * min(1, nearness)
       }
-      let clamped = coordinates.map { k -> Double in
-        let sorted = x.map { $0[k] }.sorted()
-        return min(max(wanted[k], sorted[f]), sorted[x.count - 1 - f])
+      let lasting = senders.map { deviations[$0] }
+      let between = DistanceMatrix(squaredBetween: lasting.map { Vector($0.map(Float.init)) })
+      let v = zip(s, between.guardFit(tolerating: f, standings: s).weights).map(*)
+      func mean(_ rows: [[Double]], _ weights: [Double], _ k: Int) -> Double {
+        zip(weights, rows).reduce(0) { $0 + $1.0 * $1.1[k] } / weights.reduce(0, +)
+      }
+      let wanted = coordinates.map { mean(x, c, $0) + 0.1 * mean(lasting, v, $0) }
+      func clamp(_ k: Int, _ values: [Double]) -> Double {
+        min(max(wanted[k], values.sorted()[f]), values.sorted()[x.count - 1 - f])
+      }
+      let clamped = coordinates.map { k in clamp(k, x.map { $0[k] }) }
+      let drawn = coordinates.map { k -> Double in
+        clamp(k, x.indices.map { i -> Double in wanted[k] + s[i] * (x[i][k] - wanted[k]) })
       }
       for (row, sender) in zip(x, senders) {
         totals[sender] = 0.98 * totals[sender] + 1
@@ -84,17 +110,17 @@ import Testing
       for tensor in tensors {
         let excess = tensor.map { k -> Double in
           let limit = robustMaximum(q.map { $0[k] }).squareRoot()
-          return min(max(wanted[k] - clamped[k], -limit), limit)
+          let leaked: Double = drawn[k] + 0.3 * (wanted[k] - drawn[k])
+          return min(max(leaked - clamped[k], -limit), limit)
         }
-        let allowance = 0.1 * robustMaximum(q.map { $0[tensor].reduce(0, +) }).squareRoot()
+        let allowance = 0.3 * robustMaximum(q.map { $0[tensor].reduce(0, +) }).squareRoot()
         let length = excess.reduce(0) { $0 + $1 * $1 }.squareRoot()
         for (k, value) in zip(tensor, excess) { result[k] += length > allowance ? value * allowance / length : value }
       }
       let sums = q.map { $0.reduce(0, +) }
-      let p = DistanceMatrix(squaredBetween: inputs).guardFit(tolerating: f)
       for (index, sender) in senders.enumerated() {
         let usual = robustMaximum(sums)
-        let u = min(1, usual / sums[index]) * max(p.weights[index], 1 - p.squaredRadius / usual)
+        let u = s[index] * min(1, usual / sums[index]) * max(p.weights[index], 1 - p.squaredRadius / usual)
         for k in coordinates {
           deviations[sender][k] = 0.999 * deviations[sender][k] + u * (x[index][k] - result[k])
           squares[sender][k] = Double(Float(bitPattern: Float(squares[sender][k]).bitPattern & 0xFFFF_0000))
@@ -105,7 +131,7 @@ import Testing
   }
 
   /// Beyond 16 inputs, a network sorts them. Beyond 16,384 elements, there are several chunks. In each step, another
-  /// sender is absent.
+  /// sender is absent. Sender 0 begins with a low standing.
   @Test(arguments: [
     (3, 1, [1]), (4, 1, [32, 1]), (7, 2, [4097, 5, 12_899]), (16, 3, [70]), (17, 8, [65]), (30, 6, [99]),
   ])
@@ -115,7 +141,13 @@ import Testing
     func random(_ scale: Float) -> Vector { Vector((0..<d).map { _ in scale * generator.normal() }) }
     let deviations = (0...n).map { $0 == 1 ? nil : random(30) }
     let zeros = [Double](repeating: 0, count: d)
-    var memory = memory(with: deviations)
+    var records = self.memory(with: deviations).records(withVectors: true)
+    let opinions = (1...n).flatMap { juror -> [Float] in [Float(juror), -6, 1, 10] }
+    records[0] = Vector(joining: [
+      Vector([Float(opinions.count)] + opinions), records[0]!.suffix(records[0]!.count - 1),
+    ])
+    var memory = RuleMemory()
+    memory.restore(records)
     var naive = NaiveRule(
       f: f, tensors: sizes.indices.map { sizes[..<$0].reduce(0, +)..<sizes[...$0].reduce(0, +) },
       deviations: deviations.map { $0?.elements.map(Double.init) ?? zeros }, squares: deviations.map { _ in zeros },
@@ -126,8 +158,11 @@ import Testing
     for absent in 0..<4 {
       let senders = (0...n).filter { $0 != absent }
       let inputs = senders.map { random($0 == 2 ? 3 : 1) }
+      let context = AggregationContext(senders: senders)
+      let standings = rule.aggregate(inputs, tolerating: f, in: context, after: memory).standings
+      if absent == 1 { #expect(standings[0] < 1) }
       let found = aggregate(inputs, f: f, senders: senders, tensors: sizes, updating: &memory)
-      #expect(error(found, naive.aggregate(inputs, of: senders)) < 1e-3)
+      #expect(error(found, naive.aggregate(inputs, of: senders, standings: standings)) < 1e-3)
     }
     for (found, expected) in zip(try #require(memory.lastingDeviations(of: 0...n)), naive.deviations) {
       #expect(error(found, expected) < 2e-3)
@@ -140,23 +175,20 @@ import Testing
     var generator = SeededGenerator(seed: 6)
     let vectors = (0...2 * n).map { _ in Vector((0..<d).map { _ in 3 * generator.normal() }) }
     let previous = (0..<d).map { _ in UInt16(truncatingIfNeeded: Float(generator.uniform()).bitPattern >> 16) }
-    let shares = [Float](repeating: 1 / Float(n), count: n)
     func outputs(with instructions: byz_instructions) -> [[UInt64]] {
       var clamped = [Float](repeating: 0, count: d)
-      var excess = clamped
+      var excess = vectors[n].elements
       var squares = clamped
       var next = previous
       var sum = 0.0
+      var helps = [Double](repeating: .nan, count: (n - 1) * n)
       withElements(of: vectors) { rows in
+        withUnsafeTemporaryAllocation(byteCount: 16 * n * byz_distance_block, alignment: 64) { blocks in
+          let scratch = blocks.baseAddress?.assumingMemoryBound(to: Double.self)
+          byz_helps(instructions, Array(rows[n...]), rows, 0.9, n - 1, rows, n, d, scratch, &helps)
+        }
         SelectionNetwork(for: .middle, dropping: 2, of: n).withNetwork { network, scratch in
-          rows.withUnsafeBufferPointer { rows in
-            shares.withUnsafeBufferPointer { shares in
-              let arguments = byz_guard(
-                rows: rows.baseAddress, deviations: rows.baseAddress! + n, center: rows[2 * n],
-                shares: shares.baseAddress, count: n, dropped: 2, weight: 0.5, network: network)
-              byz_guard_center(instructions, arguments, d, scratch, &clamped, &excess)
-            }
-          }
+          byz_clamp(instructions, network, rows, n, 2, d, scratch, rows[2 * n], &clamped)
           withElements(of: vectors.map { Vector.elementwise($0, $0, *) }) {
             byz_limit_excess(instructions, network, $0, n, 2, d, scratch, &excess)
           }
@@ -170,7 +202,14 @@ import Testing
           }
         }
       }
-      return [(clamped + excess + squares).map { UInt64($0.bitPattern) }, next.map(UInt64.init), [sum.bitPattern]]
+      let gradient = vectors[n + 2].scaled(by: 0.5, adding: -0.45, times: vectors[2])
+      #expect(
+        abs(helps[2 * n + 5] - zip(gradient.elements, vectors[5].elements).reduce(0) { $0 + Double($1.0 * $1.1) })
+          < 1e-2)
+      return [
+        helps.map(\.bitPattern), (clamped + excess + squares).map { UInt64($0.bitPattern) }, next.map(UInt64.init),
+        [sum.bitPattern],
+      ]
     }
     for set in sets { #expect(outputs(with: set) == outputs(with: sets[0])) }
   }
@@ -279,7 +318,7 @@ import Testing
       recent += (variance - recent) / total
       let error = aggregate(honest + [extreme(), extreme()], f: 2, tensors: [1, 9, 40], updating: &memory)
         .distance(to: center)
-      #expect(error <= 2 * variance.squareRoot() + 0.1 * (10 * recent).squareRoot())
+      #expect(error <= 2 * variance.squareRoot() + 0.3 * (10 * recent).squareRoot())
       #expect(error * error <= kappa * max(variance, recent))
       #expect(memory.vectors.allSatisfy { $0.isFinite })
     }
@@ -296,7 +335,7 @@ import Testing
       }
       sums = sums.adding(1, times: aggregate(inputs, f: 2, updating: &memory))
     }
-    #expect(abs(sums[0] / 500 - 1 / 7) < 0.03, "\(sums)")
+    #expect(abs(sums[0] / 500 - 1 / 7) < 0.04, "\(sums)")
     #expect(sums[1] == 0)
   }
 

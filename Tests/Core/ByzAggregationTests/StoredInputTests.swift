@@ -27,14 +27,16 @@ import Testing
       let found = rule.aggregate(quantized, tolerating: 1, in: context, updating: &ofQuantized)
       let expected = rule.aggregate(full, tolerating: 1, in: context, updating: &ofFull)
       #expect(found.vector.decoded == expected.vector, "\(entry.name)")
-      #expect(ofQuantized.state?.vectors == ofFull.state?.vectors, "\(entry.name)")
+      #expect(ofQuantized.state?.vectors.map(\.decoded) == ofFull.state?.vectors, "\(entry.name)")
     }
   }
 
   @Test func onlyDeviationsThatNoCopySharesAreOverwritten() {
     let rule = GuardedMinimumDiameterAveraging()
     let inputs = inputs()
-    func addresses(in memory: RuleMemory) -> [ObjectIdentifier] { memory.vectors.map { ObjectIdentifier($0) } }
+    func addresses(in memory: RuleMemory) -> [ObjectIdentifier] {
+      memory.vectors.prefix(14).map { ObjectIdentifier($0) }
+    }
     func norms(in memory: RuleMemory) -> [Double]? { memory.lastingDeviations(of: 0..<7)?.map(\.norm) }
     var memory = RuleMemory()
     _ = rule.aggregate(inputs, tolerating: 2, in: context, updating: &memory)

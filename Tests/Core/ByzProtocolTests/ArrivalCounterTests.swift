@@ -23,7 +23,8 @@ import Testing
       arrivals.receive(step, from: .worker(1), at: milliseconds(start + 70), isQuorumComplete: false)
       arrivals.receive(step, from: .worker(2), at: milliseconds(start + 80), isQuorumComplete: true)
       arrivals.aggregate(
-        step, [.worker(0), .worker(1), .worker(2)], selected: [.worker(0), .worker(step % 2)],
+        step, [.worker(0), .worker(1), .worker(2)],
+        selected: Selection([.worker(0), .worker(1)], weights: [1, step % 2 == 0 ? 0.07 : 0.93]),
         at: milliseconds(start + 90))
       // A repeated momentum is not a late one.
       arrivals.receive(step, from: .worker(0), at: milliseconds(start + 95), isQuorumComplete: false)
@@ -67,7 +68,7 @@ import Testing
     counts.steps = steps
     counts.early = early
     counts.late = late
-    counts.used = used
+    counts.used = Double(used)
     return counts
   }
 

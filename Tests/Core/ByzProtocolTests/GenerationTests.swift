@@ -8,19 +8,20 @@ import Testing
 @Suite struct GenerationTests {
   private static let model = Vector([0])
 
-  private func configuration(servers: (Int, Int) = (1, 0)) -> ProtocolConfiguration {
+  private func configuration(servers: (Int, Int) = (1, 0), steps: Int = 10) -> ProtocolConfiguration {
     ProtocolConfiguration(
       quorums: Quorums(servers: servers, workers: (4, 1)),
-      training: TrainingParameters(steps: 10, gatherEvery: 100, learningRate: LearningRate(initial: 1), momentum: nil),
+      training: TrainingParameters(
+        steps: steps, gatherEvery: 100, learningRate: LearningRate(initial: 1), momentum: nil),
       settings: ProtocolSettings(graceMilliseconds: 0, startGraceMilliseconds: 0),
       rule: GuardedMinimumDiameterAveraging(), dimension: 1, loop: .script)
   }
 
   /// A server that has started with checkpoints of the steps `saved`.
   private func server(
-    _ start: GenerationMachine.Start = .first, saved: [Int] = [0], among servers: (Int, Int) = (1, 0)
+    _ start: GenerationMachine.Start = .first, saved: [Int] = [0], among servers: (Int, Int) = (1, 0), steps: Int = 10
   ) -> GenerationMachine {
-    let configuration = configuration(servers: servers)
+    let configuration = configuration(servers: servers, steps: steps)
     let make: GenerationMachine.Factory = { checkpoints, state in
       ServerMachine(0, configuration, model: Self.model, resuming: checkpoints, inheriting: state)
     }
@@ -57,7 +58,7 @@ import Testing
 
   @Test func aGenerationDoesNotEraseTheMemoryOfTheRule() throws {
     let momentums: [Float] = [1, 2, 4, 6]
-    var undisturbed = server()
+    var undisturbed = server(steps: 50)
     let first = try #require(step(0, of: &undisturbed, momentums))
     var interrupted = undisturbed
     try beginGeneration(in: &interrupted)

@@ -294,7 +294,7 @@ extension Transcript {
       "compute gradient \(step) draw \(draw) at \(parameters)"
     case .schedule(let timer, let milliseconds): "schedule \(describe(timer)) after \(milliseconds) ms"
     case .report(.updated(let step, let parameters, let contributors, let selected, _)):
-      "reached \(step) with \(parameters), averaged \(list(selected)) of \(list(contributors))"
+      "reached \(step) with \(parameters), averaged \(list(selected.workers)) of \(list(contributors))"
     case .notify(.finalModel(let model, let contributors)): "final model \(model) from \(list(contributors))"
     case .notify(let notice): "notify \(notice)"
     case .report(.resumed(let step, let parameters)): "resumed \(step) with \(parameters)"

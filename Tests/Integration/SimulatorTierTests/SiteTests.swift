@@ -34,7 +34,7 @@ import Testing
         switch event.what {
         case .reported(.updated(21..., _, let contributors, let used, _)) where event.node == .server(0):
           arrived += contributors.count { $0 == .worker(7) }
-          selected += used.count { $0 == .worker(7) }
+          selected += used.workers.count { $0 == .worker(7) }
         case .reported(.updated(1, _, let contributors, _, _)) where event.node == .server(0):
           firstStepSeconds = event.time.seconds
           firstContributors = contributors

@@ -84,6 +84,6 @@ import Testing
       ["servers", "workers"].map { "\($0)={count: 3, byzantine: 1}" } + ["protocol=synchronous", "training.steps=400"]
     let attacked = try topology(Self.digits, fields, fault: "wedge", of: [.server(2), .worker(2)])
     #expect(!attacked.tolerance(of: attacked.faults.keys).mayLie)
-    #expect(try #require(run(attacked).accuracy) < 0.85)
+    #expect(try #require(run(attacked).accuracy) < 0.9)
   }
 }

@@ -29,7 +29,7 @@ import Testing
   func anAttackerKeepsItsWeight(precision: Precision, fault: String) throws {
     var counts: Set<Int> = []
     _ = Swarm.run(try topology(precision, fault: "worker-3=\(fault)")) { event in
-      if case .reported(.updated(_, _, _, let selected, _)) = event.what { counts.insert(selected.count) }
+      if case .reported(.updated(_, _, _, let selected, _)) = event.what { counts.insert(selected.workers.count) }
     }
     #expect(counts == [4])
   }

@@ -7,6 +7,7 @@ import doctest
 import inspect
 import itertools
 import os
+import pickle
 import random
 import re
 import signal
@@ -380,6 +381,29 @@ class Aggregation(unittest.TestCase):
             np.testing.assert_allclose(found, expected, atol=1e-5)
         self.assertEqual(sorted(by_name), list("abcd"))
 
+    def test_a_harmful_sender_loses_its_weight_although_it_skips_every_other_round(self):
+        """It is as far from the others as they are from each other, but it holds the first element back."""
+        random = np.random.default_rng(1)
+        memory = {}
+        gains = []
+        for turn in range(61):
+            vectors = random.normal(size=(5, 20)).astype(np.float32)
+            vectors[:, 0] += [3, 3, 3, 3, -2]
+            vectors = vectors[: 5 - turn % 2]
+            result = byzsgd.aggregate(vectors, "guarded-mda:weight=0", 1, memory=memory)
+            memory = pickle.loads(pickle.dumps(memory))
+            if turn > 20 and turn % 2 == 0:
+                gains.append(result[0] - byzsgd.aggregate(vectors, "guarded-mda", 1)[0])
+        self.assertGreater(np.mean(gains), 0.25)
+
+    def test_a_failed_call_leaves_the_memory_unchanged(self):
+        memory = {}
+        byzsgd.aggregate(np.eye(4), "guarded-mda", 1, memory=memory)
+        before = pickle.dumps(memory)
+        with self.assertRaisesRegex(ValueError, "momentum must be from 0 to below 1"):
+            byzsgd.aggregate(np.eye(4), "guarded-mda", 1, memory=memory, momentum=1)
+        self.assertEqual(pickle.dumps(memory), before)
+
     def test_state_that_the_rule_would_not_read_is_refused(self):
         for rule, state, error in (
             ("mda", {"memory": {}}, "memory is only for guarded-mda, but the rule is mda"),
@@ -396,11 +420,11 @@ class Aggregation(unittest.TestCase):
         np.testing.assert_allclose(changes[1] - changes[0], 2)
 
     def test_each_layer_has_its_own_allowance(self):
-        """MDA gives 0.5 and the clamp 1. The second layer needs none of its large allowance."""
+        """The weighted mean is above 10, and the clamp gives 1. The second layer needs none of its large allowance."""
         rows = np.float32([[0, -100], [1, 100], [900, 0]])
         by_layer = byzsgd.aggregate([np.split(row, 2) for row in rows], "guarded-mda", 1)
-        np.testing.assert_allclose(by_layer, [[0.9], [0]], rtol=1e-6)
-        np.testing.assert_allclose(byzsgd.aggregate(rows, "guarded-mda", 1), [0.5, 0], rtol=1e-6)
+        np.testing.assert_allclose(by_layer, [[1.3], [0]], atol=1e-5)
+        np.testing.assert_allclose(byzsgd.aggregate(rows, "guarded-mda", 1), [2, 0], atol=1e-5)
 
     def test_many_vectors(self):
         x = np.random.default_rng(1).normal(size=(5_001, 2))

@@ -102,6 +102,7 @@ import Testing
     func counts(_ step: Int) -> MomentumCounts {
       var counts = MomentumCounts()
       for (index, field) in MomentumCounts.fields.enumerated() { counts[keyPath: field.path] = step + index }
+      counts.used = Double(step) / 4
       return counts
     }
     func nodes() -> [NodeID] {
@@ -111,9 +112,13 @@ import Testing
       let step = generator.index(below: 1_000_000)
       let some = generator.index(below: 2) == 0 ? nil : number()
       let events: [MetricsEvent] = [
-        .started(at: number()), .updated(step: step, workers: nodes(), selected: nodes()),
-        .updated(step: step, workers: nodes(), selected: nodes(), projection: [generator.normal(), 0, -1e-20]),
-        .updated(step: step, workers: nodes(), selected: nodes(), noise: [0.5, 1.5]),
+        .started(at: number()),
+        .updated(
+          step: step, workers: nodes(),
+          selected: Selection([.worker(0), .worker(3)], weights: [0.07, 1], demoted: nodes())),
+        .updated(
+          step: step, workers: nodes(), selected: Selection(nodes()), projection: [generator.normal(), 0, -1e-20]),
+        .updated(step: step, workers: nodes(), selected: Selection(nodes()), noise: [0.5, 1.5]),
         .estimated(step: step, loss: some, servers: [.server(1)], source: .median, distances: [0.25]),
         .adopted(step: step, servers: nodes()),
         .estimated(
@@ -126,7 +131,10 @@ import Testing
         .sent(["model": .init(messages: step, bytes: step * 64)]), .spent(step: step, epsilon: 0.25),
         .sent(["model": .init(messages: 0, bytes: 1), "modelRequest": .init(messages: 2, bytes: step)]), .sent([:]),
         .omitted(
-          step: step, Tally(steps: 7, arrived: [0, step], used: step % 2 == 0 ? [] : [3, 4]), bestAccuracy: some),
+          step: step,
+          Tally(
+            steps: 7, arrived: [0, step], used: step % 2 == 0 ? [] : [3, 4.07], demoted: step % 2 == 0 ? [] : [0, 2]),
+          bestAccuracy: some),
         .counted(step: step, [.worker(0): counts(step), .worker(12): MomentumCounts()]),
       ]
       for event in events {

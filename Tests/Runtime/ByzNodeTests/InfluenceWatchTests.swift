@@ -27,8 +27,8 @@ import Testing
     counts.steps = steps
     counts.early = inTime
     counts.late = steps - inTime
-    counts.used = used
-    counts.medianUsed = usual
+    counts.used = Double(used)
+    counts.medianUsed = Double(usual)
     counts.neededMicroseconds = 240_000
     counts.medianNeededMicroseconds = 10_000
     return counts
@@ -51,8 +51,8 @@ import Testing
         + Finding.reference)
     #expect(
       watch.conclusion
-        == "in 2000 counted steps, the work of worker-2 was in time in 2 %, and was used in 1 % (the median worker's "
-        + "in 50 %)")
+        == "in 2000 counted steps, the work of worker-2 was in time in 2 %, and had a mean weight of 0.01 (the "
+        + "median worker's: 0.50)")
   }
 
   @Test mutating func aWorkerWithLongRoundsIsToldOnceAfterTheThird() {
@@ -68,7 +68,7 @@ import Testing
   @Test mutating func oneWhoseDataDifferIsToldToo() {
     let found = warnings(upTo: 110) { Self.counts($0, inTime: $0, used: 0, usual: $0 / 2) }
     let expected =
-      "over the last 100 steps, worker-2 counted little: used in 0 % (the median worker: used in 50 %); "
+      "over the last 100 steps, worker-2 counted little: weight 0.00 (the median worker: weight 0.50); "
       + Finding.reference
     #expect(found.map(\.text) == [expected])
   }
@@ -81,7 +81,7 @@ import Testing
 
   @Test mutating func nothingIsSaidWhereNothingIsWrong() {
     #expect(watch.conclusion == nil)
-    #expect(warnings(upTo: 2_000) { Self.counts($0, inTime: $0 * 9 / 10, used: $0 / 10, usual: $0 / 2) }.isEmpty)
+    #expect(warnings(upTo: 2_000) { Self.counts($0, inTime: $0 * 9 / 10, used: $0 / 4, usual: $0 / 2) }.isEmpty)
     // A rule that uses one momentum of many in a step.
     watch = InfluenceWatch(of: .worker(2), in: topology)
     #expect(warnings(upTo: 2_000) { Self.counts($0, inTime: $0, used: $0 / 30, usual: $0 / 20) }.isEmpty)

@@ -31,7 +31,7 @@ import Testing
     let workers = [NodeID.worker(0), .worker(1)]
     for step in steps {
       let selected = step.isMultiple(of: 2) ? workers : [.worker(0)]
-      record.note(.updated(step: step, parameters: Vector([1]), contributors: workers, selected: selected))
+      record.note(.updated(step: step, parameters: Vector([1]), contributors: workers, selected: Selection(selected)))
       record.note(Evaluation(accuracy: step == 5_001 ? 0.9 : 0.5, loss: 1), step: step)
     }
   }

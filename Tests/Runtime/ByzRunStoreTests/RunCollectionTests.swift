@@ -186,7 +186,7 @@ import Testing
     func limit(_ name: String) -> Int? { NodeFile.called(name, in: topology)?.file.limit(in: topology) }
     #expect(limit("summary.json") == 1 << 20 && limit("log.txt") == 64 << 20)
     #expect(limit("metrics.jsonl") == (1 << 20) + 3 * (4096 + 256 * 9))
-    #expect(limit("checkpoint-3.safetensors") == 4 * (16 + 512) + 64 * 1024)
+    #expect(limit("checkpoint-3.safetensors") == 4 * (16 + 512) + 4 * (128 + 16 * 4) + 64 * 1024)
     #expect(limit("checkpoint-0.safetensors") != nil)
     for name in [
       "", "checkpoint-4.safetensors", "checkpoint-.safetensors", "../summary.json", "hosts.json", "Log.txt",

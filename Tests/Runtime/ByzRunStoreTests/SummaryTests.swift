@@ -158,7 +158,7 @@ import Testing
     #expect(run.workers[3].forged == NodeSummary.Forgeries(overheard: 2, estimated: 1))
     #expect(run.workers[0].forged == nil)
     let text = run.text(directory: directory)
-    #expect(text.contains(#/worker-3 +mimic .* 0 % +62 %\n/#))
+    #expect(text.contains(#/worker-3 +mimic .* 0.00 +62 %\n/#))
     #expect(text.contains(#/ random .* 12 %\n/#))
     #expect(run.workers[3].metricTexts.last == "forged from honest momentums in 2 steps and from estimates in 1")
     let lines = try String(contentsOfFile: directory.metrics(of: attacker), encoding: .utf8)
@@ -181,8 +181,8 @@ import Testing
     let run = build(topology, in: directory, launchedAt: 0)
     #expect(run.workers.map(\.arrived) == [1, 1, 1, 3.0 / 11] && run.workers.map(\.selected) == [0, 1, 0, 0])
     let text = run.text(directory: directory)
-    #expect(text.contains(#/worker-0 to 2 .* 0 to 100 % +100 %\n/#))
-    #expect(text.contains(#/worker-3 .* 0 % +27 %\n/#))
+    #expect(text.contains(#/worker-0 to 2 .* 0.00 to 1.00 +100 %\n/#))
+    #expect(text.contains(#/worker-3 .* 0.00 +27 %\n/#))
   }
 
   /// Names as the file has them, between backticks.

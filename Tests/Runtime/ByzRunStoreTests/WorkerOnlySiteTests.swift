@@ -28,8 +28,8 @@ import Testing
     var counts = MomentumCounts()
     counts.steps = steps
     counts.early = inTime
-    counts.used = used
-    counts.medianUsed = steps * 4 / 5
+    counts.used = Double(used)
+    counts.medianUsed = Double(steps * 4 / 5)
     try directory.mark(asOfSite: "own")
     let worker = try NodeRecord(of: .worker(1), in: topology, directory: directory)
     for step in 0..<100 { worker.note(.estimated(step: step, loss: 1, contributors: [.server(0)])) }

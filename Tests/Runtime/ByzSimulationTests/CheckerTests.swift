@@ -51,7 +51,8 @@ struct CheckedRun {
     does(
       node,
       .report(
-        .updated(step: step, parameters: Vector([value]), contributors: contributors, selected: contributors)))
+        .updated(step: step, parameters: Vector([value]), contributors: contributors, selected: Selection(contributors))
+      ))
   }
 
   mutating func adopts(_ node: NodeID, _ step: Int, _ value: Float, from contributors: [NodeID]) {

@@ -37,7 +37,7 @@ import Testing
     message: Message, sender: NodeID, kind: UInt8, role: UInt8, index: UInt8, step: [UInt8], elements: UInt8
   ) {
     let magic: [UInt8] = [0x42, 0x59, 0x5A, 0x53]
-    var expected = magic + [19, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
+    var expected = magic + [20, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
     expected += step
     expected += [elements, 0, 0, 0, 0, 0, 0, 0]
     expected += digest
@@ -68,7 +68,7 @@ import Testing
   }
 
   @Test func refusalLayout() {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 19, 0, 64, 0, 3, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 20, 0, 64, 0, 3, 0, 0, 0]
     #expect(codec(.server(3)).refusalHeader == start + [UInt8](repeating: 0, count: 20) + digest)
   }
 
@@ -106,7 +106,7 @@ import Testing
   }
 
   @Test func helloLayout() throws {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 19, 0, 33, 1, 2, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 20, 0, 33, 1, 2, 0, 0, 0]
     #expect(codec(.worker(2)).hello == start + [UInt8](repeating: 0, count: 20) + digest)
     #expect(try decode([codec(.worker(2)).hello]) == .hello(claimed: .worker(2)))
   }
@@ -171,7 +171,7 @@ import Testing
     #expect([1, 16, 17, 79_510].map { WireFormat.maxFrameBytes(dimension: $0) } == [392, 392, 392, 318_040])
     #expect(WireFormat.headerLength == 64)
     #expect(WireFormat.digestLength == 32)
-    #expect(WireFormat.version == 19)
+    #expect(WireFormat.version == 20)
   }
 
   @Test(arguments: 0..<7) func noPeerCanClaimAnIDInAGap(index: Int) {

@@ -142,15 +142,16 @@ import Testing
     func frames(_ fields: [UInt64]) -> [[UInt8]] {
       [header, fields.flatMap { field in (0..<8).map { UInt8(truncatingIfNeeded: field >> (8 * UInt64($0))) } }]
     }
-    let good: [UInt64] = [100, 60, 30, 10, 90, 80, 5_000, 0]
+    let good: [UInt64] = [100, 60, 30, 10, 5_000, 0, 89.5.bitPattern, 80.0.bitPattern]
     guard case .message(.counts(let counts), claimed: .server(2)) = try decode(frames(good)) else {
       Issue.record("these counts are those of a run")
       return
     }
     #expect(counts.steps == 100 && counts.inTime == 90 && counts.late == 10 && counts.neededMicroseconds == 5_000)
-    // The fields are steps, early, grace, late, used, usual, and two times.
+    // The fields are steps, early, grace, late, two times, and the own and the usual sum of weights.
     let impossible: [(field: Int, value: UInt64)] = [
-      (0, 99), (0, 101), (1, 61), (2, 31), (3, 11), (4, 91), (5, 101), (6, 1 << 42), (7, .max),
+      (0, 99), (0, 101), (1, 61), (2, 31), (3, 11), (4, 1 << 42), (5, .max), (6, 90.5.bitPattern),
+      (6, (-1.0).bitPattern), (6, Double.nan.bitPattern), (7, 101.0.bitPattern),
     ]
     for (field, value) in impossible {
       var fields = good

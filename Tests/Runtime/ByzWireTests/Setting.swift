@@ -84,7 +84,7 @@ extension SeededGenerator {
       counts.steps = step
       counts.early = index(below: step + 1)
       counts.late = step - counts.early
-      counts.used = index(below: counts.early + 1)
+      counts.used = Double(index(below: 4 * counts.early + 1)) / 4
       counts.neededMicroseconds = index(below: 1 << 30)
       return .counts(counts)
     case 6 where index(below: 2) == 0:

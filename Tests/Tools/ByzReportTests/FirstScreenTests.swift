@@ -1,4 +1,5 @@
 import ByzMetrics
+import ByzProtocol
 import ByzRunStore
 import ByzTopology
 import Testing
@@ -18,7 +19,7 @@ import Testing
     let fixture = try TemporaryRunDirectory(Topology(yaml: text, file: "sites.yaml"))
     let all = fixture.topology.quorums.workerIDs
     let updates = (1...100).map {
-      MetricsEvent.updated(step: $0, workers: $0 % 4 == 0 ? all : all.dropLast(), selected: all.dropLast())
+      MetricsEvent.updated(step: $0, workers: $0 % 4 == 0 ? all : all.dropLast(), selected: Selection(all.dropLast()))
     }
     try fixture.write([.started(at: 1)] + updates + [.evaluated(step: 100, accuracy: 0.875, loss: 1)], of: .server(0))
     for worker in all {
@@ -40,7 +41,7 @@ import Testing
     let text = try firstScreen(of: report)
     #expect(text.contains("right on 87.5 % of the test examples"))
     #expect(text.contains("In trouble: south (worker-3)."))
-    #expect(text.contains("often late 25 % 0 %"))
+    #expect(text.contains("often late 25 % 0.00"))
     #expect(text.contains("step 100 south (server-0): 0.875"))
     let lines = Figures(runs: report.runs).all.flatMap(\.lines).filter { $0.name != nil }
     #expect(Set(lines.map(\.tint)).count == 4)
@@ -52,7 +53,7 @@ import Testing
     let report = try report(workers: "{count: 21, byzantine: 1}")
     let text = try firstScreen(of: report)
     #expect(text.contains("In trouble: worker-20."))
-    #expect(text.contains("25 % 0 % server-0"))
+    #expect(text.contains("25 % 0.00 server-0"))
     #expect(text.contains("worker-0 to 19"))
     #expect(report.page.contains("median of 21 nodes: 109.5"))
   }

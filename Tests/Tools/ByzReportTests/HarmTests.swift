@@ -20,7 +20,7 @@ import Testing
   private func run(
     _ settings: [String] = [], aggregate: Vector = Vector([1, 1, 1, 1]),
     inputs: (Int) -> [[Float]] = { _ in [[1, 1, 1, 1], [1, 1, 1, 2], [1, 1, 2, 1]] },
-    weights: (Int) -> [Double] = { _ in [] }
+    weights: (Int) -> [Double] = { _ in [] }, demoted: (Int) -> [NodeID] = { _ in [] }
   ) throws -> (summary: RunSummary, page: String) {
     let yaml = """
       model: {analytic: quadratic, dimension: 4}
@@ -35,8 +35,10 @@ import Testing
     for step in 1...40 {
       let vectors = inputs(step).map { Vector($0) }
       let workers = vectors.indices.map { NodeID.worker($0) }
-      let sample = AggregationSample(of: vectors, tolerating: 1, aggregate: aggregate, weights: weights(step))
-      record.note(.updated(step: step, parameters: aggregate, contributors: workers, selected: workers, sample: sample))
+      let sample = AggregationSample(of: vectors, tolerating: 1, aggregate: aggregate)
+      let selected = Selection(workers, weights: weights(step), demoted: demoted(step))
+      record.note(
+        .updated(step: step, parameters: aggregate, contributors: workers, selected: selected, sample: sample))
     }
     _ = try record.finish(.completed, reason: nil, traffic: TrafficCounters())
     let outcomes = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed)) })
@@ -57,6 +59,12 @@ import Testing
   @Test func theSummaryHasTheMeanWeights() throws {
     let summary = try run(weights: { [1, 0.5, $0.isMultiple(of: 2) ? 0.5 : 0] }).summary
     #expect(summary.workers.map(\.weight) == [1, 0.5, 0.25, nil])
+  }
+
+  @Test(arguments: [(4, false), (10, true)]) func aLostStandingIsAFindingIfItLasts(steps: Int, isNamed: Bool) throws {
+    let (summary, page) = try run(weights: { _ in [1, 0.8, 1] }, demoted: { $0 <= steps ? [.worker(1)] : [] })
+    #expect(summary.findings.contains { $0.sentence(in: nil).hasSuffix("its mean weight was 0.80") } == isNamed)
+    #expect(page.contains("worker-1 lost its standing in 25 % of the steps") == isNamed)
   }
 
   /// One worker with a coordinate of its own may be an attacker that wants a weaker rule.

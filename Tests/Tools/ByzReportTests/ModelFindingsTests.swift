@@ -44,7 +44,7 @@ private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation 
         for step in 1...60 {
           record.note(
             .updated(
-              step: step, parameters: Vector([1, 1, 1, 1]), contributors: workers, selected: workers,
+              step: step, parameters: Vector([1, 1, 1, 1]), contributors: workers, selected: Selection(workers),
               sample: nil))
         }
         record.note(tests[node.index], step: 60)

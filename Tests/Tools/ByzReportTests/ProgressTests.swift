@@ -117,7 +117,7 @@ import Testing
     let names = fixture.topology.quorums.nodeIDs.map(\.description)
     #expect(lines.compactMap { line in names.first { line.contains("\($0) ") } } == names)
     #expect(lines.contains { $0.contains("server-0     40 90.0% 0.025") })
-    #expect(lines.contains { $0.contains("worker-6     40    0%") })
+    #expect(lines.contains { $0.contains("worker-6     40  0.00") })
     #expect(lines.allSatisfy { $0.count <= 79 })
   }
 

@@ -100,7 +100,7 @@ import Testing
     let history = try TemporaryRunDirectory.withAttackers().history()
     let expected = [
       "the models of server-4 differ from the median model by 7.5 times its norm",
-      "worker-6 counted little: used in 0 % (the median worker: used in 80 %)",
+      "worker-6 counted little: weight 0.00 (the median worker: weight 0.80)",
     ]
     #expect(history.nodeFindings(workers: []).map { $0.sentence(in: nil) } == expected)
   }

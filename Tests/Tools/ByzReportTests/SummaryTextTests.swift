@@ -26,7 +26,7 @@ import Testing
       fixture = try TemporaryRunDirectory(topology)
       let all = topology.quorums.workerIDs
       let used = all.filter { isUsed($0.index) }
-      var events = (1...20).map { MetricsEvent.updated(step: $0, workers: all, selected: used) }
+      var events = (1...20).map { MetricsEvent.updated(step: $0, workers: all, selected: Selection(used)) }
       events.append(.evaluated(step: 20, accuracy: 0.9, loss: 0.1))
       try fixture.write(events, of: .server(0))
       let outcomes = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed)) })
@@ -40,20 +40,20 @@ import Testing
 
   @Test func nodesThatFaredAlikeShareARow() throws {
     var run = try Run(workers: 9, faults: "worker-8: reversed") { $0 != 3 && $0 != 8 }
-    run.summary.workers[1].selected = 0.8
+    run.summary.workers[1].weight = 0.8
     run.summary.workers[5].restarts = 2
     run.summary.workers[6].arrived = 0.001
     run.summary.workers[7].step = 12
     run.summary.lost = ["worker-7"]
     let expected = [
-      "  node              fault     state                       used  on time",
+      "  node              fault     state                      weight  on time",
       "  server-0          none      finished",
-      "  worker-0 to 2, 4  none      finished             80 to 100 %    100 %",
-      "  worker-3          none      finished                     0 %    100 %",
-      "  worker-5          none      restarted, finished        100 %    100 %",
-      "  worker-6          none      finished                   100 %     <1 %",
-      "  worker-7          none      lost at step 12            100 %    100 %",
-      "  worker-8          reversed  finished                     0 %    100 %",
+      "  worker-0 to 2, 4  none      finished             0.80 to 1.00    100 %",
+      "  worker-3          none      finished                     0.00    100 %",
+      "  worker-5          none      restarted, finished          1.00    100 %",
+      "  worker-6          none      finished                     1.00     <1 %",
+      "  worker-7          none      lost at step 12              1.00    100 %",
+      "  worker-8          reversed  finished                     0.00    100 %",
     ]
     #expect(NodeTable(summary: run.summary).lines(width: 100) == expected)
   }

@@ -48,7 +48,7 @@ final class TemporaryRunDirectory {
         let selected = server.index == 4 ? [.worker(6)] : workers.filter { $0.index != 6 && $0.index != step % 5 }
         events.append(
           .updated(
-            step: step, workers: workers, selected: selected, projection: Array(repeating: 1, count: 8),
+            step: step, workers: workers, selected: Selection(selected), projection: Array(repeating: 1, count: 8),
             noise: step % 8 == 0 ? [server.index == 4 ? 1e30 : 0.5] : []))
         if step % 20 == 0 {
           events.append(.evaluated(step: step, accuracy: 0.5 + Double(step) / 100, loss: 1 / Double(step)))

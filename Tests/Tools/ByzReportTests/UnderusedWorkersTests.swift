@@ -24,7 +24,7 @@ import Testing
       for step in 1...steps {
         let present = workers.filter { $0.index != 3 || step % 100 == 1 }
         let selected = present.filter { $0.index != 5 || step <= used }
-        events.append(.updated(step: step, workers: server.index == 4 ? [] : present, selected: selected))
+        events.append(.updated(step: step, workers: server.index == 4 ? [] : present, selected: Selection(selected)))
         guard step % 10 == 0 else { continue }
         let counts = workers.map { worker in
           var counts = MomentumCounts()
@@ -56,7 +56,7 @@ import Testing
   private let slow =
     "worker-3 arrived in time in 1 % of the steps: it needs 2.4 s for a step, and the median worker 1.3 s; "
     + "work: 0.54 for it, if its program can do less, would fit"
-  private let other = "worker-5 counted little: used in 0.5 % (the median worker: used in 100 %)"
+  private let other = "worker-5 counted little: weight 0.01 (the median worker: weight 1.00)"
 
   @Test func theSummaryHasOneWarningForEach() throws {
     let fixture = try fixture()
@@ -71,7 +71,7 @@ import Testing
     _ = try summary(in: fixture)
     let page = ReportPage([try fixture.history()]).page
     for text in [slow, other] { #expect(page.components(separatedBy: text).count == 2, "\(text)") }
-    #expect(page.contains("used in 1 % of the steps, arrived in time in 1 %"))
+    #expect(page.contains("a mean weight of 1.00, arrived in time in 1 %"))
   }
 
   @Test func injectedFaultsAreFindingsButNoWarnings() throws {
@@ -89,7 +89,6 @@ import Testing
     let fixture = try fixture(used: 16)
     var workers = try summary(in: fixture).workers
     for index in workers.indices {
-      workers[index].weight = 1
       workers[index].trainingExamples = 1000
       workers[index].deviation = Deviation(distance: 1, cosine: 0.4)
     }
@@ -97,16 +96,15 @@ import Testing
     return try fixture.history().nodeFindings(workers: workers).first { $0.node == .worker(5) }
   }
 
-  @Test func aRarelyUsedWorkerIsSuspectedOnlyIfItDiffers() throws {
-    let plain = Finding.hardlyUsedWorker(node: .worker(5), used: 0.04)
-    #expect(try finding { $0.deviation = Deviation(distance: 1.2, cosine: 0.4) } == plain)
-    #expect(
-      try finding { $0.deviation = Deviation(distance: 1.2, cosine: 0) }?.sentence(in: nil).contains("counted little")
-        == true)
-    #expect(
-      try finding { $0.deviation = Deviation(distance: 3, cosine: 0.5) }?.sentence(in: nil).contains("counted little")
-        == true)
-    #expect(try finding { $0.weight = 0.2 } == plain)
+  @Test func aWorkerWithLittleWeightIsNamedEvenIfItHardlyDiffers() throws {
+    let found = try finding { $0.deviation = Deviation(distance: 1.2, cosine: 0.4) }
+    #expect(found?.sentence(in: nil).hasPrefix("worker-5 counted little: weight 0.04, distance 1.2") == true)
+  }
+
+  @Test func aFindingOfAnEarlierReleaseIsStillRead() throws {
+    let stored = Data(#"{"hardlyUsedWorker": {"node": "worker-5", "used": 0.04}}"#.utf8)
+    let finding = try JSONDecoder().decode(Finding.self, from: stored)
+    #expect(finding.sentence(in: nil) == "worker-5 counted little: weight 0.04")
   }
 
   @Test func neitherItsSizeNorARestartIsGivenAsACause() throws {
@@ -116,8 +114,8 @@ import Testing
       worker.deviation = Deviation(distance: 100, cosine: -0.5)
     }
     let expected =
-      "worker-5 counted little: used in 4 %, weight 1.00, distance 100.0, cosine -0.50, reports 5000 examples (the "
-      + "median worker: used in 100 %, weight 1.00, distance 1.0, cosine 0.40, reports 1000 examples)"
+      "worker-5 counted little: weight 0.04, distance 100.0, cosine -0.50, reports 5000 examples (the "
+      + "median worker: weight 1.00, distance 1.0, cosine 0.40, reports 1000 examples)"
     #expect(reversed?.sentence(in: nil) == expected)
   }
 }

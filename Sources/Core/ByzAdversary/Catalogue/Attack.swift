@@ -4,8 +4,10 @@ import ByzText
 
 /// Workers' attacks as plain functions, for use outside a run: honest momentums go in, and a forged vector comes out.
 package enum Attack {
-  /// Parameters that say when a worker attacks, from what it estimates momentums, and how it rounds them.
-  private static let runOnlyParameters: Set = ["from", "until", "known", "batches", "absent", "rounding"]
+  /// Parameters that say when a worker attacks, from what it estimates momentums, how it rounds them, and what it does
+  /// about its standing.
+  private static let runOnlyParameters =
+    ["from", "until", "known", "batches", "absent", "rounding"] + StandingTactics.parameters.map(\.name)
 
   /// The attacks that need no model and no training data, but only the honest momentums of a step.
   package static let all: [FaultDescription] =

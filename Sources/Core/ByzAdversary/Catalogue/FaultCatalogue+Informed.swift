@@ -29,11 +29,18 @@ extension Parameter {
       name: "onset", defaultValue: share, explanation: "the share of the steps after which \(phase)", range: 0...1)
   }
 
-  static let rounding = Parameter.integer(
+  private static let rounding = Parameter.integer(
     "rounding", 0, in: 0...100,
     "in a quantized run, how many roundings of each block a search tries in order to send the most harmful one")
 
-  /// The parameter `disguise` of attacks that use a `DirectionSearch`, with `kind` as its default.
+  /// The parameters of attacks that use a `DirectionSearch`, with `kind` as the default of `disguise`.
+  static func ofSearch(disguise kind: Disguise.Kind) -> [Parameter] {
+    [disguise(kind), rounding] + StandingTactics.parameters
+  }
+
+  /// Their names.
+  static let searchNames = ofSearch(disguise: .off).map(\.name)
+
   static func disguise(_ kind: Disguise.Kind) -> Parameter {
     .integer(
       "disguise", kind.rawValue, in: 0...4,
@@ -52,18 +59,18 @@ private func conflict(of given: String, with values: [String: Double], for fault
   return "'\(given)' of '\(fault)' conflicts with search=1, which chooses it; remove one of them"
 }
 
-/// An error message if `rounding` or `disguise` is changed without `search=1`, and so would have no effect.
+/// An error message if a parameter of the search is changed without `search=1`, and so would have no effect.
 ///
 /// - Parameter usual: the fault's default of `disguise`.
 private func optionNeedingSearch(in values: [String: Double], for fault: String, usual: Disguise.Kind) -> String? {
-  if values["search"] != 1, values["rounding", default: 0] > 0 { return "'rounding' of '\(fault)' needs search=1" }
-  guard values["search"] != 1, values["disguise", default: usual.rawValue] != usual.rawValue else { return nil }
-  return "'disguise' of '\(fault)' has no effect without search=1"
+  guard values["search"] != 1 else { return nil }
+  let changed = Parameter.ofSearch(disguise: usual).first { values[$0.name] ?? $0.defaultValue != $0.defaultValue }
+  return changed.map { "'\($0.name)' of '\(fault)' has no effect without search=1" }
 }
 
 private func onlyForWorkers(_ role: Role, _ values: [String: Double], of fault: String, besides: String) -> String? {
   guard role == .server,
-    let name = (["search", "disguise", "rounding"] + observationParameters.map(\.name)).first(where: {
+    let name = (["search"] + Parameter.searchNames + observationParameters.map(\.name)).first(where: {
       values[$0] != nil
     })
   else {
@@ -82,8 +89,8 @@ extension FaultCatalogue {
           explanation:
             "the shift in standard deviations; by default the largest that still hides among n - f honest vectors",
           range: -1e6...1e6),
-        search("-deviation(honest)"), .disguise(.ratchet), .rounding,
-      ] + observationParameters, usesHonestMomentums: true,
+        search("-deviation(honest)"),
+      ] + Parameter.ofSearch(disguise: .ratchet) + observationParameters, usesHonestMomentums: true,
       summary: "shifts the honest mean a little in every coordinate",
       details: "The shift hides in the noise of honest workers, but adds up, since it always has the same sign. Papers "
         + "call this attack ALIE. A server instead shifts its own model, by the deviation of the servers' models in "
@@ -112,8 +119,8 @@ extension FaultCatalogue {
       "fall-of-empires", of: [.worker],
       [
         Parameter(name: "epsilon", defaultValue: 0.1, explanation: "the factor, without its sign", range: 0...1e30),
-        search("-mean(honest)"), .disguise(.off), .rounding,
-      ]
+        search("-mean(honest)"),
+      ] + Parameter.ofSearch(disguise: .off)
         + observationParameters, usesHonestMomentums: true,
       summary: "sends the honest mean times a negative factor",
       details: "Papers also call this inner product manipulation (IPM).",

@@ -14,7 +14,7 @@ extension FaultDescription {
   ) {
     self.init(
       name, of: roles,
-      parameters + (disguise.map { [Parameter.disguise($0), .rounding] } ?? []) + observationParameters,
+      parameters + (disguise.map(Parameter.ofSearch) ?? []) + observationParameters,
       usesHonestMomentums: true,
       traits: traits, summary: summary, details: details,
       formula: "y = the strongest vector in the direction \(direction)", source: source, conflict: conflict, make: make)
@@ -124,7 +124,7 @@ private let poisoning: [Parameter] = [
 
 private func unusedWithoutSearch(_ values: [String: Double], of fault: String) -> String? {
   guard values["search"] == 0 else { return nil }
-  return (["neurotoxin", "disguise", "rounding"] + observationParameters.map(\.name)).first { values[$0] != nil }
+  return (["neurotoxin"] + Parameter.searchNames + observationParameters.map(\.name)).first { values[$0] != nil }
     .map { "'\($0)' of '\(fault)' has no effect with search=0; remove one of them" }
 }
 

@@ -1,3 +1,5 @@
+import ByzText
+
 /// Related faults, which `byzsgd faults` lists under one heading.
 package struct FaultGroup: Sendable {
   package let title: String
@@ -8,7 +10,7 @@ package struct FaultGroup: Sendable {
 
 extension FaultCatalogue {
   /// The parameters that many attacks have, and that the reference therefore explains only once.
-  package static let sharedParameters = [.disguise(.off), .rounding] + observationParameters
+  package static let sharedParameters = Parameter.ofSearch(disguise: .off) + observationParameters
 
   /// In the order in which lists and messages name the faults.
   package static let groups = [

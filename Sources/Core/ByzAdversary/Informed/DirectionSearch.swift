@@ -185,16 +185,27 @@ struct DirectionSearch: Sendable {
     return best.map { Vector($0) }
   }
 
-  /// Updates `memory` as a server does that aggregates `forgeries`: one for all attackers, or one for each.
-  func predict(_ memory: inout RuleMemory, after forgeries: [Vector], among others: Others) {
-    guard rule.hasMemory || configuration.hasCustomRule else { return }
-    let inputs = others.momentums + attackers.indices.map { rounded(forgeries[$0 % forgeries.count], among: others) }
+  typealias Prediction = (inputs: [Vector], aggregate: Aggregate)
+
+  /// Updates `memory` as a server does that aggregates `forgeries`: one for all attackers, one for each, or none.
+  ///
+  /// - Returns: nil if the rule has no memory, or cannot aggregate these vectors.
+  @discardableResult func predict(_ memory: inout RuleMemory, after forgeries: [Vector], among others: Others)
+    -> Prediction?
+  {
+    guard rule.hasMemory || configuration.hasCustomRule else { return nil }
+    let sent =
+      forgeries.isEmpty ? [] : attackers.indices.map { rounded(forgeries[$0 % forgeries.count], among: others) }
+    let inputs = others.momentums + sent
     let byzantine = configuration.quorums.workers.byzantine
     guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: byzantine) == nil else {
-      return
+      return nil
     }
-    _ = rule.aggregate(inputs, tolerating: byzantine, in: context(of: others), updating: &memory)
+    var context = context(of: others)
+    context.senders?.removeLast(attackers.count - sent.count)
+    let aggregate = rule.aggregate(inputs, tolerating: byzantine, in: context, updating: &memory)
     if configuration.gathers(after: others.observed.step) { memory.noteGather(nil) }
+    return (inputs, aggregate)
   }
 
   /// The workers of `momentums(knowing:)`, and then the attackers.

@@ -81,6 +81,7 @@ extension FaultSetting {
     splitting split: Split? = nil, along direction: @escaping Direction
   ) -> InformedAttack {
     let search = search
+    let tactics = StandingTactics(self)
     let disguise = Disguise.Kind(rawValue: number("disguise")) ?? .off
     let servers = optional("equivocate") == 1 ? configuration.quorums.servers.count : 1
     let attackers = search.attackers
@@ -103,19 +104,27 @@ extension FaultSetting {
         return disguised ?? copies(search.forgeries(along: part, among: others, memories: [memory])[0])
       }
     }
-    return informed(usingOwnData: usesOwnData, rank: rank) { observed, state in
+    var attack = informed(usingOwnData: usesOwnData, rank: rank) { observed, state in
       let moments = LittleIsEnough.moments(of: observed.samples)
       let direction = direction(observed, moments, &state)
       let others = search.others(knowing: observed, moments)
       state.memories += Array(repeating: RuleMemory(), count: servers - state.memories.count)
-      var all = forgeries(along: direction, among: others, state.memories)
+      var all = forgeries(along: direction, among: others, state.memories).map {
+        tactics.applied(to: $0, among: others, after: state.tactics)
+      }
       for server in 0..<servers where tries > 0 {
         all[server] = search.steeringRounding(
           of: all[server], tries: tries, along: direction, among: others, memory: state.memories[server])
       }
-      for server in 0..<servers { search.predict(&state.memories[server], after: all[server], among: others) }
+      for server in 0..<servers {
+        let sent = tactics.isAbsent(at: observed.step) ? [] : all[server]
+        let prediction = search.predict(&state.memories[server], after: sent, among: others)
+        if server == 0 { tactics.note(prediction, among: others, in: &state.tactics) }
+      }
       state.last = observed.model.map { ($0, all[0][0]) }
       return Array((split?(all[0], observed.step, moments) ?? all).joined())
     }
+    attack.omittedServers = { [all = configuration.quorums.serverIDs] in tactics.isAbsent(at: $0) ? all : [] }
+    return attack
   }
 }

@@ -58,7 +58,11 @@ struct SplitGrowth: Sendable {
       func shifted(by factor: Float) -> [Vector] { forgeries.map { $0.adding(factor, times: offset) } }
       return halves.byServer((shifted(by: -push), shifted(by: push)))
     }
-    if halves.withholds { attack.omittedServers = { splits(at: $0) ? halves.second : [] } }
+    if halves.withholds {
+      attack.omittedServers = { [skipped = attack.omittedServers] in
+        splits(at: $0) ? halves.second + skipped($0) : skipped($0)
+      }
+    }
     return attack
   }
 

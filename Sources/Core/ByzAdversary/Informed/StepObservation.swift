@@ -29,6 +29,7 @@ struct AttackState: Sendable {
   /// The predicted memory of the servers' rule: one for all, or one for each if they get different vectors. It is exact
   /// if the attacker knows all vectors that they aggregate, apart from what gathers add to the deviations.
   var memories = [RuleMemory()]
+  var tactics = StandingTactics.State()
   /// An exponentially decaying sum of the honest means of all steps so far.
   var trend: Vector?
   /// The honest mean of the attacker's last step.

@@ -1,6 +1,8 @@
 extension DistanceMatrix {
   struct GuardFit: Sendable {
     let weights: [Double]
+    /// The |y_i - c|^2.
+    let squares: [Double]
     let squaredRadius: Double
   }
 
@@ -29,15 +31,22 @@ extension DistanceMatrix {
   /// - Complexity: O(n^2).
   package func guardWeights(tolerating f: Int) -> [Double] { guardFit(tolerating: f).weights }
 
-  /// `guardWeights(tolerating:)`, and its r^2.
-  func guardFit(tolerating f: Int) -> GuardFit {
-    var weights = [Double](repeating: 1, count: count)
+  /// `guardWeights(tolerating:)`, with the distances from its center.
+  ///
+  /// - Parameters:
+  ///   - start: the points whose mean is the first center; nil for all.
+  ///   - standings: a positive factor for each point's weight in the center; nil for equal ones.
+  func guardFit(tolerating f: Int, from start: [Int]? = nil, standings: [Double]? = nil) -> GuardFit {
+    var weights = [Double](repeating: start == nil ? 1 : 0, count: count)
+    for point in start ?? [] { weights[point] = 1 }
     var squares = weights
     var limit = 0.0
     for round in 0..<2 * Self.rounds {
-      writeSquaredDistances(fromMeanWith: weights, to: &squares)
-      limit = squares.sorted()[count - 1 - f]
-      guard limit > 0 else { return GuardFit(weights: squares.map { $0 > 0 ? 0 : 1 }, squaredRadius: 0) }
+      writeSquaredDistances(fromMeanWith: standings.map { zip($0, weights).map(*) } ?? weights, to: &squares)
+      limit = squares.largest(after: f)
+      guard limit > 0 else {
+        return GuardFit(weights: squares.map { $0 > 0 ? 0 : 1 }, squares: squares, squaredRadius: 0)
+      }
       for point in 0..<count {
         let own = max(limit, squares[point])
         var similarity = 0.0
@@ -50,7 +59,7 @@ extension DistanceMatrix {
       }
     }
     let largest = weights.reduce(0, max)
-    return GuardFit(weights: weights.map { $0 / largest }, squaredRadius: limit)
+    return GuardFit(weights: weights.map { $0 / largest }, squares: squares, squaredRadius: limit)
   }
 
   /// |y_i - c|^2 is the weighted mean of |y_i - y_j|^2, minus half of the weighted mean of those means.

@@ -29,3 +29,8 @@ func coordinatewise(
     }
   }
 }
+
+extension Sequence<Double> {
+  /// The (`count` + 1)-th largest. If up to `count` of the numbers are attackers', an honest one is at least as large.
+  func largest(after count: Int) -> Double { sorted(by: >)[count] }
+}

@@ -5,47 +5,52 @@ import CKernels
 ///
 /// It takes two passes, because the allowance of a tensor depends on all of its coordinates:
 ///
-/// 1. `measure` computes b, the q_i, and the *excess* y - b within the limit of each coordinate.
+/// 1. `measure` computes b, the q_i, and the *excess*: the argument of Allow, within the limit of each coordinate.
 /// 2. `finish` adds the allowed share of the excess to b, and updates the e_i.
 struct GuardedStep: Sendable {
-  /// How far a tensor may leave the clamp, as a share of the (f + 1)-th largest usual distance. With 0.2 or 0.3, models
-  /// gain little without attack, and lose much under attack.
-  static let allowance = 0.1
+  /// How far a tensor may leave the clamp, as a share of the (f + 1)-th largest usual distance.
+  static let allowance = 0.3
+  /// The share of y - b' that leaves the clamp, within the allowance. With all of it, short runs gain up to a point
+  /// without attack, and lose four under `lock-out`.
+  private static let leak = 0.3
 
   private let inputs: [Vector]
+  /// Empty if no sender has a history, and none gets one.
   private let histories: [SenderHistory]
   /// The total weight of the steps in each q_i, with this one.
   private let totals: [Float]
   private let f: Int
   /// The p_i and r^2.
   private let present: DistanceMatrix.GuardFit
-  /// The v_i divided by their sum.
-  private let shares: [Float]
-  private let weight, decay: Float
+  private let standings: [Double]
+  /// The factors in y: of the x_i, and then of the e_i.
+  private let factors: [Double]
+  private let decay: Float
   private let network: SelectionNetwork
   private let pieces: TensorPieces
 
   init(
-    inputs: [Vector], histories: [SenderHistory], f: Int, present: DistanceMatrix.GuardFit, shares: [Float],
-    weight: Float, decay: Float, context: AggregationContext
+    inputs: [Vector], histories: [SenderHistory], f: Int, present: DistanceMatrix.GuardFit, standings: [Double],
+    factors: [Double], decay: Float, context: AggregationContext
   ) {
     self.inputs = inputs
     self.histories = histories
-    totals = histories.map(\.nextTotal)
+    totals = histories.isEmpty ? inputs.map { _ in 1 } : histories.map(\.nextTotal)
     self.f = f
     self.present = present
-    self.shares = shares
-    self.weight = weight
+    self.standings = standings
+    self.factors = factors
     self.decay = decay
     network = SelectionNetwork(for: .middle, dropping: f, of: inputs.count)
-    pieces = TensorPieces(length: commonLength(of: inputs), tensorSizes: context.tensorSizes, threads: context.threads)
+    let length = commonLength(of: inputs + histories.map(\.deviation))
+    pieces = TensorPieces(length: length, tensorSizes: context.tensorSizes, threads: context.threads)
   }
 
   /// Where a step writes. Threads write to disjoint pieces.
   private struct Outputs: @unchecked Sendable {
     /// First b, and then a.
     let result: UnsafeMutablePointer<Float>
-    /// First the result of MDA, and then the excess.
+    /// First y, and then the excess.
     let excess: UnsafeMutablePointer<Float>
     /// The vectors of the next histories; empty if these are not needed.
     let deviations, squares: [UnsafeMutablePointer<Float>]
@@ -53,14 +58,12 @@ struct GuardedStep: Sendable {
 
   /// Returns a and the u_i.
   ///
-  /// - Parameters:
-  ///   - selected: the inputs that MDA has selected.
-  ///   - updated: gets the next histories, and may be the present ones. Empty if they are not needed.
-  func result(averaging selected: [Int], writing updated: [SenderHistory]) -> (vector: Vector, weights: [Float]) {
-    let center = mean(of: selected.map { inputs[$0] }, threads: pieces.threads)
-    let result = Vector(uninitialized: center.count) { _ in }
+  /// - Parameter updated: gets the next histories, and may be the present ones. Empty if they are not needed.
+  func result(writing updated: [SenderHistory]) -> (vector: Vector, weights: [Float]) {
+    let result = Vector(uninitialized: inputs[0].count) { _ in }
+    let excess = Vector(uninitialized: result.count) { _ in }
     var inputWeights: [Float] = []
-    Vector.overwrite([result, center] + updated.map(\.deviation) + updated.map(\.squares)) { vectors in
+    Vector.overwrite([result, excess] + updated.map(\.deviation) + updated.map(\.squares)) { vectors in
       let outputs = Outputs(
         result: vectors[0], excess: vectors[1], deviations: Array(vectors[2..<2 + updated.count]),
         squares: vectors.suffix(updated.count))
@@ -74,25 +77,24 @@ struct GuardedStep: Sendable {
     return (result, inputWeights)
   }
 
-  /// The (f + 1)-th largest of the senders' `values`. An honest sender has at least that value.
-  private func robustMaximum(of values: some Sequence<Double>) -> Double { values.sorted(by: >)[f] }
-
   /// The share of a tensor's excess that fits into its allowance.
   ///
   /// - Parameters:
   ///   - excess: the squared norm of the excess.
   ///   - squares: the sum of each q_i over the tensor.
   private func allowedShare(ofExcess excess: Double, squares: some Sequence<Double>) -> Float {
-    let limit = Self.allowance * robustMaximum(of: squares).squareRoot()
+    let limit = Self.allowance * squares.largest(after: f).squareRoot()
     let length = excess.squareRoot()
     return length <= limit ? 1 : Float(limit / length)
   }
 
   /// The u_i for these Q_i, which may be infinite.
   private func weights(ofSquares squares: [Double]) -> [Float] {
-    let limit = robustMaximum(of: squares)
+    let limit = squares.largest(after: f)
     let calm = present.squaredRadius < limit ? 1 - present.squaredRadius / limit : 0
-    return zip(squares, present.weights).map { Float(($0 <= limit ? 1 : limit / $0) * max($1, calm)) }
+    return squares.enumerated().map { sender, square in
+      Float(standings[sender] * (square <= limit ? 1 : limit / square) * max(present.weights[sender], calm))
+    }
   }
 
   /// - Parameter sums: gets the sum of each q_i over `range`, and then the squared norm of the excess there.
@@ -101,15 +103,16 @@ struct GuardedStep: Sendable {
     let clamped = outputs.result + range.lowerBound
     let excess = outputs.excess + range.lowerBound
     let offset = SenderHistory.offset(of: range.lowerBound)
-    withUnsafeTemporaryAllocation(of: Float.self, capacity: count * range.count) { buffer in
-      let squares = inputs.indices.map { buffer.baseAddress?.advanced(by: $0 * range.count) }
+    withUnsafeTemporaryAllocation(of: Float.self, capacity: (count + 1) * range.count) { buffer in
+      let scratch = (0...count).map { buffer.baseAddress?.advanced(by: $0 * range.count) }
+      let squares = scratch.prefix(count)
       withElements(of: inputs + histories.map(\.deviation), in: range) { rows in
-        clamp(rows, length: range.count, to: clamped, excess: excess)
+        clamp(rows, length: range.count, to: clamped, excess: excess, scratch: scratch)
         for sender in inputs.indices {
           let update = byz_distance_update(
             row: rows[sender], center: clamped,
-            previous: histories[sender].squares.storedBytes.baseAddress?
-              .advanced(by: offset), share: 1 / totals[sender], squares: squares[sender],
+            previous: histories.isEmpty ? nil : histories[sender].squares.storedBytes.baseAddress?.advanced(by: offset),
+            share: 1 / totals[sender], squares: squares[sender],
             next: outputs.squares.isEmpty ? nil : UnsafeMutableRawPointer(outputs.squares[sender]) + offset)
           sums[sender] = byz_update_distances(byz_best_instructions(), update, range.count)
         }
@@ -125,21 +128,35 @@ struct GuardedStep: Sendable {
 
   /// - Parameters:
   ///   - rows: the x_i, and then the e_i.
-  ///   - excess: has the result of MDA, and gets y - b.
+  ///   - clamped: gets b.
+  ///   - excess: gets the excess before its limits. An element may be infinite.
+  ///   - scratch: n + 1 further rows.
   private func clamp(
     _ rows: [UnsafePointer<Float>?], length: Int, to clamped: UnsafeMutablePointer<Float>,
-    excess: UnsafeMutablePointer<Float>
+    excess: UnsafeMutablePointer<Float>, scratch: [UnsafeMutablePointer<Float>?]
   ) {
-    rows.withUnsafeBufferPointer { rows in
-      shares.withUnsafeBufferPointer { shares in
-        network.withNetwork { network, scratch in
-          let arguments = byz_guard(
-            rows: rows.baseAddress, deviations: rows.baseAddress?.advanced(by: shares.count), center: excess,
-            shares: shares.baseAddress, count: shares.count, dropped: f, weight: weight, network: network)
-          byz_guard_center(byz_best_instructions(), arguments, length, scratch, clamped, excess)
-        }
+    func combine(_ rows: [UnsafePointer<Float>?], _ factors: [Double], to result: UnsafeMutablePointer<Float>?) {
+      byz_combine(byz_best_instructions(), rows, factors, rows.count, length, result)
+    }
+    let wanted = UnsafePointer(excess)
+    func clampWanted(by rows: [UnsafePointer<Float>?], to result: UnsafeMutablePointer<Float>?) {
+      network.withNetwork { network, values in
+        byz_clamp(byz_best_instructions(), network, rows, inputs.count, f, length, values, wanted, result)
       }
     }
+    combine(rows, factors, to: excess)
+    clampWanted(by: rows, to: clamped)
+    guard standings.contains(where: { $0 < 1 }) else {
+      return combine([wanted, UnsafePointer(clamped)], [Self.leak, -Self.leak], to: excess)
+    }
+    var drawn = rows
+    for (sender, standing) in standings.enumerated() where standing < 1 {
+      combine([rows[sender], wanted], [standing, 1 - standing], to: scratch[sender])
+      drawn[sender] = UnsafePointer(scratch[sender])
+    }
+    let drawnClamp = scratch[inputs.count]
+    clampWanted(by: drawn, to: drawnClamp)
+    combine([wanted, UnsafePointer(drawnClamp), UnsafePointer(clamped)], [Self.leak, 1 - Self.leak, -1], to: excess)
   }
 
   private func finish(_ range: Range<Int>, allowing share: Float, weights: [Float], writing outputs: Outputs) {

@@ -135,6 +135,15 @@ public struct PreAggregatedRule: AggregationRule {
     for step in steps { vectors = step.apply(to: vectors.map(\.vector), tolerating: f, in: context).map(traced) }
     var context = context
     if steps.contains(where: { $0 is Bucketing }) { context.senders = nil }
-    return traced(aggregate(vectors.map(\.vector), context))
+    let inner = aggregate(vectors.map(\.vector), context)
+    // An input counts as much as the heaviest vector that it has gone into.
+    var weights = inputs.map { _ in 0.0 }
+    for (index, weight) in zip(inner.selected, inner.weights) {
+      for input in vectors[index].selected { weights[input] = max(weights[input], weight) }
+    }
+    var result = traced(inner)
+    result.weights = result.selected.map { weights[$0] }
+    if context.senders != nil { result.standings = inner.standings }
+    return result
   }
 }

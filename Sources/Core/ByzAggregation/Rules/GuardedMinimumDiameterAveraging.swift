@@ -1,12 +1,13 @@
 import ByzNumerics
 
-/// Guarded MDA: the result of ``MinimumDiameterAveraging``, corrected by what each sender has sent over time, and kept
-/// near honest values.
+/// Guarded MDA: a mean of the inputs near the result of ``MinimumDiameterAveraging``, weighted by how much their
+/// senders have helped the others, corrected by what each has sent over time, and kept near honest values.
 ///
-///     y    = MDA(x_1, ..., x_n) + w (v_1 e_1 + ... + v_n e_n) / (v_1 + ... + v_n)
+///     y    = c_1 x_1 + ... + c_n x_n + w (v_1 e_1 + ... + v_n e_n) / (v_1 + ... + v_n)
 ///     b    = Clamp(y; x_1, ..., x_n)
+///     b'   = Clamp(y; y + s_1 (x_1 - y), ..., y + s_n (x_n - y))
 ///     q_i <- the running mean of (x_i - b)^2, in each coordinate
-///     a    = b + Allow(y - b; q_1, ..., q_n)
+///     a    = b + Allow(b' + 0.3 (y - b') - b; q_1, ..., q_n)
 ///     e_i <- rho e_i + u_i (x_i - a)
 ///
 /// In a *gather*, servers exchange their models and move to the median. After one that has moved this server's model
@@ -14,34 +15,45 @@ import ByzNumerics
 ///
 ///     e_i <- e_i + 0.97 mean(u_i) (theta' - theta) / eta
 ///
-/// MDA bounds the attackers' shift in one step, but they can repeat it in every step. The *lasting deviation* e_i sums
-/// up how sender i differs from the aggregates. Honest noise cancels in that sum, and a repeated shift does not: it
-/// appears in the deviations of all honest senders, so that their mean points against it. The weight v_i is low for a
-/// deviation that is far from the others, or has the direction of another (`DistanceMatrix.guardWeights`). So to count,
-/// the attackers' deviations must look like those of independent honest senders.
+/// MDA alone drops f honest inputs in every step, and with few unequal senders always the same ones. So it only finds
+/// the center, and the weights c_i let every input near that count (`ReweightedCenter`).
+///
+/// Distances do not show whether an input does harm. The *standing* s_i does: it is 1, unless the next gradients of the
+/// other senders show that sender i's vectors have helped them far less than is usual (`Standing`). It multiplies each
+/// of the sender's weights c_i, v_i and u_i, and in b' it draws the sender's input towards y.
+///
+/// Attackers can repeat a small shift in every step. The *lasting deviation* e_i sums up how sender i differs from the
+/// aggregates. Honest noise cancels in that sum, and a repeated shift does not: it appears in the deviations of all
+/// honest senders, so that their mean points against it. The weight v_i is low for a deviation that is far from the
+/// others, or has the direction of another (`DistanceMatrix.guardWeights`). So to count, the attackers' deviations must
+/// look like those of independent honest senders.
 ///
 /// Clamp holds each coordinate between the (f + 1)-th smallest and the (f + 1)-th largest input. That stops attacks on
 /// few coordinates, which distances do not show. But it also discards what at most f senders change in a step, such as
 /// the rows of an embedding, or the gradient of a rare class.
 ///
 /// So the result may leave the clamp a little. The root of q_i is sender i's *usual distance*. Allow limits each
-/// coordinate to the (f + 1)-th largest usual distance in that coordinate. Then it shortens each tensor to a tenth of
-/// the (f + 1)-th largest usual distance in that tensor. A coordinate thus moves if f + 1 senders have changed it
-/// lately, and what is not allowed in one step stays in the deviations for the next.
+/// coordinate to the (f + 1)-th largest usual distance in that coordinate. Then it shortens each tensor to 0.3 of the
+/// (f + 1)-th largest usual distance in that tensor. A coordinate thus moves if f + 1 senders have changed it lately,
+/// and what is not allowed in one step stays in the deviations for the next. These limits refer to b, and not to b':
+/// otherwise one honest sender with a low standing would open the clamp to the attackers.
 ///
 /// The u_i keep attackers from changing their deviations abruptly:
 ///
-///     u_i = min(1, U / Q_i) max(p_i, 1 - r^2 / U)
+///     u_i = s_i min(1, U / Q_i) max(p_i, 1 - r^2 / U)
 ///
 /// Q_i is the sum of q_i, and U the (f + 1)-th largest Q_i. The p_i are the `guardWeights` of this step's inputs, and r
 /// is the (f + 1)-th largest distance from their center. So an input that stands out in its step counts little, unless
 /// most inputs are far closer together than usual. That is so with a rare class: each sender is far away in the few
-/// steps in which it meets one. Without the p_i, `lock-out` costs five more points under label skew.
+/// steps in which it meets one. Without the p_i, `lock-out` does more harm under label skew.
 ///
 /// Without the gather's term, attackers could shift three of five servers, and let the other two correct an earlier
 /// shift. The median would keep the shift and drop the correction, in every gather. So the move counts as the
 /// aggregates that would have caused it. It enters a deviation with the sender's mean weight, as their correction
 /// leaves it. With a larger factor, a server would move back further after each gather.
+///
+/// A run of fewer than 50 steps keeps no e_i and q_i: the e_i are zero, and the usual distances are the present ones.
+/// Deviations need dozens of steps to act, and such runs tend to have the largest models.
 ///
 /// - x_i, e_i, q_i: vectors of d elements, like the result a. e_i is zero at first. In q_i, each of the sender's steps
 ///   has 0.98 of the weight of its next. An aggregation without sender i changes neither.
@@ -50,12 +62,13 @@ import ByzNumerics
 /// - w, rho: the parameters `weight` and `decay`.
 /// - Condition: that of MDA.
 /// - Special case: the average for f = 0.
-/// - Selected: those of MDA, but all inputs for n <= 3f. The clamp then leaves so few values that the others steer it.
-/// - Rounding: MDA as in its rule, and weights and lengths are computed in f64; all other operations are f32. q_i is
-///   stored as bfloat16, rounded towards zero. An e_i or q_i that overflows is the largest finite number.
-/// - Complexity: that of MDA, of as many distances again, and of two medians. The memory takes 1.5 n vectors.
-/// - Example: 0, 1, 2, 9 with f = 1 give MDA = 1. Without deviations, a = 1. If all are 4, a = 1.4. If all are 40,
-///   y = 5 and b = 2. The usual distances of a first step are then 2, 1, 0 and 7, so a = 2.2.
+/// - Weights: the c_i, divided by the largest, but the s_i for n <= 3f. The clamp then leaves so few values that even
+///   far inputs steer it.
+/// - Rounding: weights, lengths and inner products are f64, and so are the sums for y and for the argument of Allow,
+///   which are rounded once. All other operations are f32. q_i is stored as bfloat16, rounded towards zero. An e_i or
+///   q_i that overflows is the largest finite number.
+/// - Complexity: that of MDA, of three times as many inner products again, and of two or three medians. The memory
+///   takes 1.5 n vectors, and refers to the previous inputs. Nesterov's momentum needs n more.
 /// - References: Allen-Zhu et al., "Byzantine-Resilient Non-Convex Stochastic Gradient Descent", ICLR 2021, also
 ///   compare the workers' sums over time, to exclude workers. Fung, Yoon and Beschastnikh, "The
 ///   Limitations of Federated Learning in Sybil Settings", RAID 2020, lower the weight of workers whose sums are
@@ -68,6 +81,9 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
   /// The default of rho, the share of a lasting deviation that remains after a step. It gives a half-life of about 700
   /// steps.
   public static let defaultDecay = 0.999
+
+  /// The minimum number of steps of a run that keeps the e_i and q_i.
+  private static let minStepsWithHistories = 50
 
   private let mda = MinimumDiameterAveraging()
   private let weight, decay: Double
@@ -91,18 +107,24 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     return AggregationSpecification(Self.name, parameters)
   }
 
-  /// A vector for each sender's lasting deviation, and half of one for its usual distances. Checkpoints omit these.
-  public var memorySize: RuleMemory.Size? { RuleMemory.Size(vectorsPerSender: 1.5) }
+  /// Unless the run is short, a vector for each sender's lasting deviation, and half of one for its usual distances.
+  /// Checkpoints omit these.
+  public var memorySize: RuleMemory.Size? {
+    var size = RuleMemory.Size(vectorsPerSender: 1.5)
+    size.minSteps = Self.minStepsWithHistories
+    size.recoversGradients = true
+    return size
+  }
 
-  /// Plain ``MinimumDiameterAveraging``. The clamp acts on single coordinates, so it does not commute with rotations.
-  public var isotropicPart: (any AggregationRule)? { mda }
+  /// The weighted mean of the inputs. The clamp acts on single coordinates, so it does not commute with rotations.
+  public var isotropicPart: (any AggregationRule)? { ReweightedCenter() }
 
   /// Checks n >= 2f + 1 and f <= 64, and returns the reason if that fails, or else nil.
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
     mda.violation(inputs: count, tolerating: f).map { Self.name + $0.dropFirst(mda.name.count) }
   }
 
-  /// With h = n - f, the root of kappa is sqrt(h - 1) for the clamp, plus 0.1 sqrt(2h) for the allowance. Lambda
+  /// With h = n - f, the root of kappa is sqrt(h - 1) for the clamp, plus 0.3 sqrt(2h) for the allowance. Lambda
   /// follows from it. Both are 0 for f = 0.
   ///
   /// With a memory, they refer to the honest inputs' variance in recent steps, if that is larger than the present one.
@@ -120,17 +142,19 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     //    The sum over the coordinates gives |b - m|^2 <= (h - 1) V.
     // 3. By 1, an honest input differs from b by at most the range of S, whose square is at most 2h times the variance
     //    in that coordinate. So an honest worker's squared usual distance in tensor t is at most 2h W_t.
-    // 4. The (f + 1)-th largest usual distance is at most an honest worker's. So z has a length of at most 0.1 sqrt(2h
-    //    W_t) in tensor t, and |z| <= 0.1 sqrt(2h W).
+    // 4. The (f + 1)-th largest usual distance is at most an honest worker's. So z has a length of at most 0.3 sqrt(2h
+    //    W_t) in tensor t, and |z| <= 0.3 sqrt(2h W).
     //
-    // Together, |F - m| <= sqrt((h - 1) V) + 0.1 sqrt(2h W), whatever attackers have sent in this step or before. If
+    // Neither b nor the limit of z depends on where y is, so this holds whatever the weights and standings are.
+    //
+    // Together, |F - m| <= sqrt((h - 1) V) + 0.3 sqrt(2h W), whatever attackers have sent in this step or before. If
     // the number of honest inputs varies, h in the second term is its maximum.
     //
     // This kappa therefore holds with the larger of V and W in place of V. So does lambda, with D^2 at least 2h W
-    // / (h - 1). In a server's first step, and after a restart, W is V. After the honest inputs have come closer
-    // together, W follows with a half-life of 34 steps.
+    // / (h - 1). In a short run, in a server's first step, and after a restart, W is V. After the honest inputs have
+    // come closer together, W follows with a half-life of 34 steps.
     //
-    // For 7 inputs with f = 2, kappa is 5.4, and MDA's is 4.3. For a small f among many inputs, the bound is much
+    // For 7 inputs with f = 2, kappa is 8.7, and MDA's is 4.3. For a small f among many inputs, the bound is much
     // weaker than MDA's. That the memory reduces the harm of a whole run is measured, not proven.
     if f == 0 { return .ofPlainAverage }
     let honest = Double(count - f)
@@ -155,10 +179,10 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext, after memory: RuleMemory)
     -> Aggregate
   {
-    if f == 0 { return mda.aggregate(inputs, tolerating: f, in: context) }
-    let state = memory.state as? State
-    let histories = context.senders?.map { state?.histories[$0] } ?? inputs.map { _ in nil }
-    return evaluate(inputs, after: histories, tolerating: f, in: context, writing: []).aggregate
+    var memory = context.senders == nil ? RuleMemory() : memory
+    return memory.withState(length: commonLength(of: inputs)) { (state: inout State) in
+      evaluate(inputs, tolerating: f, in: context, after: &state, writing: []).aggregate
+    }
   }
 
   /// Aggregates `inputs` with what `memory` has of their senders, and adds this round to it.
@@ -172,50 +196,52 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     -> Aggregate
   {
     guard let senders = context.senders else { return aggregate(inputs, tolerating: f, in: context) }
-    return memory.withState { (state: inout State) in
-      if f == 0 {
-        state.record([], of: [], Weights())
-        return mda.aggregate(inputs, tolerating: f, in: context)
-      }
-      let updated = state.storage(for: senders, length: commonLength(of: inputs))
-      let histories = senders.map { state.histories[$0] }
-      let result = evaluate(inputs, after: histories, tolerating: f, in: context, writing: updated)
-      state.record(updated, of: senders, result.weights)
+    let length = commonLength(of: inputs)
+    return memory.withState(length: length) { (state: inout State) in
+      let updated = f > 0 && Self.keepsHistories(in: context) ? state.storage(for: senders, length: length) : []
+      let result = evaluate(inputs, tolerating: f, in: context, after: &state, writing: updated)
+      state.record(updated, of: senders, weights: result.entering)
+      state.previous = f > 0 ? state.previous.followed(by: inputs, of: senders, in: context) : PreviousInputs()
       return result.aggregate
     }
   }
 
-  /// The u_i and the v_i of one aggregation.
-  struct Weights {
-    var ofInputs: [Float] = []
-    var ofDeviations: [Double] = []
+  private static func keepsHistories(in context: AggregationContext) -> Bool {
+    (context.run?.steps ?? .max) >= minStepsWithHistories
   }
 
-  /// Evaluates the formula for f > 0.
+  /// Updates the standing in `state`, evaluates the formula, and also returns the u_i.
   ///
-  /// - Parameters:
-  ///   - given: the e_i and q_i. Nil stands for a new sender.
-  ///   - updated: the vectors that get the new e_i and q_i, which may be the given ones. Empty if these are not needed.
+  /// - Parameter updated: the vectors that get the new e_i and q_i, which may be those in `state`. Empty if these are
+  ///   not needed.
   private func evaluate(
-    _ inputs: [Vector], after given: [SenderHistory?], tolerating f: Int, in context: AggregationContext,
+    _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, after state: inout State,
     writing updated: [SenderHistory]
-  ) -> (aggregate: Aggregate, weights: Weights) {
+  ) -> (aggregate: Aggregate, entering: [Float]) {
+    if f == 0 { return (mda.aggregate(inputs, tolerating: f, in: context), []) }
     requireCondition(inputs: inputs.count, tolerating: f)
-    precondition(given.count == inputs.count, "\(inputs.count) inputs need as many senders")
-    let length = commonLength(of: inputs + given.compactMap { $0?.deviation })
-    let empty = given.contains { $0 == nil } ? SenderHistory(emptyOf: length) : nil
-    let histories = given.compactMap { $0 ?? empty }
+    let senders = context.senders ?? Array(inputs.indices)
+    precondition(senders.count == inputs.count, "\(inputs.count) inputs need as many senders")
+    state.previous.submit(to: &state.standing, inputs, of: senders, f: f, in: context)
+    let standings = state.standing.weights(of: senders, tolerating: f)
+    let (fit, weights) = ReweightedCenter.fit(inputs, standings: standings, tolerating: f, in: context)
 
-    let distances = context.squaredDistances(between: inputs)
-    let selected = DiameterSearch(distances: distances, excluding: f).subset()
-    let deviationWeights = context.squaredDistances(between: histories.map(\.deviation)).guardWeights(tolerating: f)
-    let total = deviationWeights.reduce(0, +)
+    var histories: [SenderHistory] = []
+    var corrections: [Double] = []
+    let known = senders.map { state.histories[$0] }
+    if !updated.isEmpty || known.contains(where: { $0 != nil }) {
+      let empty = known.contains { $0 == nil } ? SenderHistory(emptyOf: commonLength(of: inputs)) : nil
+      histories = known.compactMap { $0 ?? empty }
+      let distances = context.squaredDistances(between: histories.map(\.deviation))
+      let shares = zip(standings, distances.guardFit(tolerating: f, standings: standings).weights).map(*)
+      let total = shares.reduce(0, +)
+      corrections = shares.map { weight * $0 / total }
+    }
     let step = GuardedStep(
-      inputs: inputs, histories: histories, f: f, present: distances.guardFit(tolerating: f),
-      shares: deviationWeights.map { Float($0 / total) }, weight: Float(weight), decay: Float(decay), context: context)
-    let result = step.result(averaging: selected, writing: updated)
-    let used = inputs.count > 3 * f ? selected : Array(inputs.indices)
-    let weights = Weights(ofInputs: result.weights, ofDeviations: deviationWeights)
-    return (Aggregate(vector: result.vector, selected: used), weights)
+      inputs: inputs, histories: histories, f: f, present: fit, standings: standings, factors: weights + corrections,
+      decay: Float(decay), context: context)
+    let result = step.result(writing: updated)
+    let influences = inputs.count > 3 * f ? weights : standings
+    return (Aggregate(vector: result.vector, weighting: influences, standings: standings), result.weights)
   }
 }

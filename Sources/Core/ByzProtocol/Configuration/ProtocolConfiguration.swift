@@ -126,6 +126,9 @@ package struct ProtocolConfiguration: Sendable {
     var context = AggregationContext(
       seed: generator.next(), senders: senders.map(\.index), threads: resources.threads())
     context.tensorSizes = tensors.map(\.count)
+    let momentum = training.momentum?.location == .worker ? training.momentum : nil
+    context.momentum = momentum?.coefficient ?? 0
+    context.run = RunPosition(step: step, of: training.steps, isNesterov: momentum?.form == .nesterov)
     context.distanceCache = resources.distanceCache
     if hasCustomRule { context.step = facts(of: step, model: model ?? Vector(repeating: 0, count: dimension)) }
     return context

@@ -285,7 +285,8 @@ extension Ending {
     let newest = machine?.checkpoints.last
     let checkpoint = Checkpoint(
       step: lastStep, model: model, momentum: newest?.momentum ?? restored?.momentum,
-      secondMoment: newest?.secondMoment ?? restored?.secondMoment, aggregate: newest?.aggregate ?? restored?.aggregate)
+      secondMoment: newest?.secondMoment ?? restored?.secondMoment, aggregate: newest?.aggregate ?? restored?.aggregate,
+      ruleRecords: (newest ?? restored)?.ruleRecords ?? [:])
     lastCheckpoint = checkpoint
     return [.save(checkpoint)]
   }

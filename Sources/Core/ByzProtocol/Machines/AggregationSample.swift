@@ -9,14 +9,11 @@ package struct AggregationSample: Sendable {
   package let tolerated: Int
   /// The rule's result.
   package let aggregate: Vector
-  /// `RuleState.senderWeights` after that result.
-  package let weights: [Double]
   /// The variance-to-norm ratio of the honest momentums, and then of their gradients. Only a simulation knows these.
   package var exactNoise: [Double]?
 
   /// Creates a sample without copying the vectors.
-  package init(of inputs: [Vector], tolerating f: Int, aggregate: Vector, weights: [Double] = []) {
-    self.weights = weights
+  package init(of inputs: [Vector], tolerating f: Int, aggregate: Vector) {
     self.inputs = inputs
     self.aggregate = aggregate
     tolerated = f

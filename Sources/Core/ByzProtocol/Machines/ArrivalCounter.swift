@@ -1,6 +1,6 @@
 import ByzNumerics
 
-/// A server's record of when each worker's momentums arrived, and of how often the rule used them.
+/// A server's record of when each worker's momentums arrived, and of how much they counted.
 struct ArrivalCounter {
   private struct Worker {
     var counts = MomentumCounts()
@@ -72,7 +72,7 @@ struct ArrivalCounter {
     byWorker[position].counts.late += 1
   }
 
-  mutating func aggregate(_ step: Int, _ contributors: [NodeID], selected: [NodeID], at time: Duration) {
+  mutating func aggregate(_ step: Int, _ contributors: [NodeID], selected: Selection, at time: Duration) {
     // In the first step, processes start one after the other.
     if steps > 0 { quorumTimes.record(completed - began) }
     steps += 1
@@ -85,7 +85,10 @@ struct ArrivalCounter {
         byWorker[position].counts.early += 1
       }
     }
-    for position in Set(selected).compactMap(position(of:)) { byWorker[position].counts.used += 1 }
+    for (worker, weight) in zip(selected.workers, selected.weights) {
+      guard let position = position(of: worker) else { continue }
+      byWorker[position].counts.used = Selection.rounded(byWorker[position].counts.used + weight)
+    }
   }
 
   /// The extended deadline for a *straggler*: the time at which its model was sent, plus `allowed`. Nil if `worker`

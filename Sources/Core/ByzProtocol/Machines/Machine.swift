@@ -218,7 +218,7 @@ package enum Report: Sendable {
   /// A server reached `step`. Before that, it aggregated the momentums of `contributors`, and the rule averaged those
   /// of `selected`. Some steps (`includesNoise`) have a `sample`.
   case updated(
-    step: Int, parameters: Vector, contributors: [NodeID], selected: [NodeID], sample: AggregationSample? = nil)
+    step: Int, parameters: Vector, contributors: [NodeID], selected: Selection, sample: AggregationSample? = nil)
   /// A restarted server continues from its own checkpoint of `step`.
   case resumed(step: Int, parameters: Vector)
   /// A server that fell behind adopted the median of the models of `contributors`, or the final model that they signed.

@@ -37,10 +37,8 @@ extension ServerMachine {
     let aggregate = configuration.rule.aggregate(vectors, tolerating: tolerated, in: context, updating: &ruleMemory)
     let sample =
       Report.includesNoise(of: step + 1, in: configuration.training)
-      ? AggregationSample(
-        of: vectors, tolerating: tolerated, aggregate: aggregate.vector, weights: ruleMemory.state?.senderWeights ?? [])
-      : nil
-    let selected = aggregate.selected.map { contributors[$0] }
+      ? AggregationSample(of: vectors, tolerating: tolerated, aggregate: aggregate.vector) : nil
+    let selected = Selection(in: aggregate, of: contributors)
     aggregated = (contributors, selected, sample)
     inputs.finish(with: contributors, selected: selected, at: now)
     return aggregate.vector.decoded
@@ -151,9 +149,10 @@ extension ServerMachine {
     let common = filled.map { one in filled.count { $0 == one } }.max() ?? 0
     let isStrict = configuration.isFirstGather(after: step, in: configuration.strictMemoryCheckEvery)
     let differ = isStrict ? common < memories.count : filled.count - common > configuration.quorums.servers.byzantine
-    guard differ, !ruleMemory.vectors.isEmpty else { return [] }
-    ruleMemory = RuleMemory()
-    return [.report(.inputs(step: step, .clearedMemory))]
+    guard differ else { return [] }
+    // One without vectors can still have the records of a checkpoint.
+    defer { ruleMemory = RuleMemory() }
+    return ruleMemory.vectors.isEmpty ? [] : [.report(.inputs(step: step, .clearedMemory))]
   }
 
   // MARK: - The next step
@@ -177,7 +176,7 @@ extension ServerMachine {
     aggregated?.sample = nil
     let checkpoint = Checkpoint(
       step: step, model: model, momentum: recursion.state, secondMoment: recursion.secondMoment,
-      aggregate: ruleMemory.saved)
+      aggregate: ruleMemory.saved, ruleRecords: ruleMemory.records(withVectors: false))
     recentCheckpoints = recentCheckpoints.filter { $0.step >= oldestKept && $0.step < step } + [checkpoint]
     resumption.discard(upTo: step)
     inputs.momentums.inbox.want(step)

@@ -45,7 +45,7 @@ package struct ServerMachine: TrainingMachine {
   var catchUp: CatchUp
   var now = Duration.zero
   /// The inputs of the last update, for the next report; nil if the model was adopted.
-  var aggregated: (contributors: [NodeID], selected: [NodeID], sample: AggregationSample?)?
+  var aggregated: (contributors: [NodeID], selected: Selection, sample: AggregationSample?)?
   /// The state that the aggregation rule carries from step to step.
   package internal(set) var ruleMemory: RuleMemory
   /// The moving averages of the aggregates, if the run applies momentum at the server. Where servers agree on inputs,

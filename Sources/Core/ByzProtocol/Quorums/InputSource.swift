@@ -124,7 +124,7 @@ struct InputSource {
   }
 
   /// Records who was in time for the inputs that `poll` has returned, and whose momentums the rule has used.
-  mutating func finish(with contributors: [NodeID], selected: [NodeID] = [], at time: Duration) {
+  mutating func finish(with contributors: [NodeID], selected: Selection = [], at time: Duration) {
     interruptedTime = .zero
     let present = awaited.inbox.senders(of: wait.step)
     guard wait.kind == .momentum else { return gatherModels.failureDetector.record(present: present) }

@@ -12,15 +12,19 @@ package struct Checkpoint: Sendable {
   package let secondMoment: Vector?
   /// `RuleMemory.saved` of a server, such as its aggregate of step t - 1.
   package let aggregate: Vector?
+  /// A server's `RuleMemory.records` without vectors, such as the workers' standing.
+  package let ruleRecords: [Int: Vector]
 
   package init(
-    step: Int, model: Vector? = nil, momentum: Vector? = nil, secondMoment: Vector? = nil, aggregate: Vector? = nil
+    step: Int, model: Vector? = nil, momentum: Vector? = nil, secondMoment: Vector? = nil, aggregate: Vector? = nil,
+    ruleRecords: [Int: Vector] = [:]
   ) {
     self.step = step
     self.model = model
     self.momentum = momentum
     self.secondMoment = secondMoment
     self.aggregate = aggregate
+    self.ruleRecords = ruleRecords
   }
 }
 

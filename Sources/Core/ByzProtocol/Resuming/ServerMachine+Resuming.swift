@@ -77,8 +77,11 @@ extension ServerMachine {
       recursion = MomentumRecursion(
         configuration.training, at: .server, state: saved.momentum, secondMoment: saved.secondMoment)
     }
-    // The rule's other state stays, like that of a server that catches up.
     ruleMemory.saved = checkpoint.aggregate
+    // Servers need equal records, and one that has fetched `checkpoint` has only its model. But all save the periodic
+    // ones. A state that the rule still has stays, like that of a server that catches up.
+    let every = max(1, configuration.settings.checkpointEvery)
+    ruleMemory.restore((resumption[checkpoint.step / every * every] ?? checkpoint).ruleRecords)
     aggregated = nil
     progress.resumedStep = checkpoint.step
     if let signed = resumption.fetchedQuorum(of: checkpoint.step) { catchUp.keptQuorum = signed }

@@ -44,6 +44,13 @@ void byz_pair_sums(
   enum byz_instructions instructions, enum byz_pair_term term, const float *const *rows, size_t count, size_t wanted,
   size_t length, double *scratch, double *sums);
 
+// Sets `sums`, `jurors` rows of `count` doubles, to the inner products of each momentum / 2 - (factor / 2) * previous
+// with the `rows`, for a factor from 0 to 1. These differences are floats, and the rest is as in byz_pair_sums.
+// `scratch` has space for `jurors` + `count` blocks.
+void byz_helps(
+  enum byz_instructions instructions, const float *const *momentums, const float *const *previous, float factor,
+  size_t jurors, const float *const *rows, size_t count, size_t length, double *scratch, double *sums);
+
 // The mean of `count` >= 1 vectors in each coordinate, and their standard deviation with the divisor count - 1, or 0
 // for one vector. `deviations` may be NULL. All operations are floats, and sums are in the order of the rows. The mean
 // is the sum times 1 / count.
@@ -56,7 +63,7 @@ void byz_mean(
   enum byz_instructions instructions, const float *const *rows, size_t count, size_t length, float *result);
 
 // weights[0] * rows[0] + weights[1] * rows[1] + ..., for `count` >= 1. Products and sums are doubles, rounded once at
-// the end.
+// the end. `result` may be one of the rows.
 void byz_combine(
   enum byz_instructions instructions, const float *const *rows, const double *weights, size_t count, size_t length,
   float *result);
@@ -172,32 +179,16 @@ void byz_fold_sorted(
   enum byz_instructions instructions, enum byz_fold fold, size_t dropped, struct byz_network network,
   const float *const *rows, size_t count, size_t length, void *scratch, float *result);
 
-// The arguments of byz_guard_center. There are `count` >= 2 * `dropped` + 1 rows. Each has a deviation (see
-// byz_deviation_update), and a share from 0 to 1 that weights the deviation. All elements must be finite. `network` is
-// as for byz_fold_middle.
-struct byz_guard {
-  const float *const *rows, *const *deviations;
-  const float *center, *shares;
-  size_t count, dropped;
-  float weight;
-  struct byz_network network;
-};
-
-// Corrects the aggregate `center` by the workers' past deviations, for the rule `guarded-mda`. In each coordinate, the
-// "middle" is the range of the values that remain without the `dropped` smallest and the `dropped` largest.
-//
-//     wanted  = center + weight * (the sum of share * deviation, in index order)
-//     clamped = wanted, clamped to the middle of the rows
-//     excess  = wanted - clamped, which may be infinite
-//
-// Operations are floats. `excess` may replace `center`. `scratch` is as in byz_median_by_network.
-void byz_guard_center(
-  enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, float *clamped,
-  float *excess);
+// Clamps each of `elements` to the range of the rows' values without the `dropped` smallest and the `dropped` largest,
+// for `count` >= 2 * `dropped` + 1. No value may be a NaN. `network` is as for byz_fold_middle, and `scratch` as in
+// byz_median_by_network.
+void byz_clamp(
+  enum byz_instructions instructions, struct byz_network network, const float *const *rows, size_t count,
+  size_t dropped, size_t length, void *scratch, const float *elements, float *result);
 
 // A step of a running mean of squared distances: squares = (1 - share) * previous + share * (row - center)^2, for a
-// share from 0.01 to 1. `previous` and `next` have a bfloat16 for each element. `next` gets the squares, rounded
-// towards zero; it may replace `previous`, or be NULL.
+// share from 0.01 to 1. `previous` and `next` have a bfloat16 for each element, and `previous` may be NULL for zeros.
+// `next` gets the squares, rounded towards zero; it may replace `previous`, or be NULL.
 struct byz_distance_update {
   const float *row, *center;
   const void *previous;

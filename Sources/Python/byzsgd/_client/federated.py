@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 import byzsgd
 
 from .._roles import COUNTER, STATISTIC, TRAINED, UNNAMED, assigned, possible_statistics
-from .rules import READERS, plain_average_warning, rule_name
+from .rules import carried, plain_average_warning
 from .vectors import listed
 
 if TYPE_CHECKING:
@@ -44,8 +44,8 @@ class Rounds:
         # The role of each array of the global model, by name.
         self._assigned: dict[Any, str] = {}
         self._previous: Any = None
-        # What the rule remembers of the clients of the last round, by name. Others start anew.
-        self._memory: dict[Any, NDArray[Any]] = {}
+        # What the rule remembers of the most recent clients, by name, the newest last. Others start anew.
+        self._memory: dict[Any, Any] = {}
         self._has_warned = False
         # The fewest models that the rule permits.
         self.needed = 1
@@ -133,10 +133,12 @@ class Rounds:
             self._memory = {}  # A new model.
         roles = {name: role for name, role in self._assigned.items() if role == TRAINED}
         state = {"previous": self._previous, "memory": self._memory, "senders": clients}
-        needed = {name: value for name, value in state.items() if READERS[name] == rule_name(self._options["rule"])}
+        needed = {name: value for name, value in state.items() if name in carried(self._options["rule"])}
         self._previous = byzsgd.aggregate(changes, seed=seed, roles=roles, **needed, **self._options)
         self._warn_of_average(len(clients))
-        self._memory = {client: self._memory[client] for client in clients if client in self._memory}
+        # Twice as many as a round has, so that a client does not lose a low standing by skipping one.
+        known = sorted(self._memory.items(), key=lambda entry: entry[0] in clients)
+        self._memory = dict(known[-2 * len(clients) :])
         return dict(self._previous)
 
     def _warn_of_average(self, n: int) -> None:

@@ -15,6 +15,7 @@ import numpy as np
 
 from .._roles import UNNAMED
 from .program import library
+from .rule_memory import RuleMemory
 from .vectors import Vectors
 
 if TYPE_CHECKING:
@@ -30,8 +31,6 @@ if TYPE_CHECKING:
 # With more elements, no guarantee depends on their number.
 MAX_LENGTH = 1 << 40
 MAX_SEED = (1 << 64) - 1
-# The arguments of `aggregate` that carry state from round to round, and the rule that reads each.
-READERS = {"previous": "centered-clipping", "memory": "guarded-mda", "senders": "guarded-mda"}
 
 
 def aggregate(
@@ -44,6 +43,7 @@ def aggregate(
     previous: Any = None,
     memory: dict[Any, Any] | None = None,
     senders: Iterable[Hashable] | None = None,
+    momentum: float = 0.0,
     threads: int = 1,
     roles: Roles | None = None,
 ) -> Any:
@@ -67,6 +67,8 @@ def aggregate(
         memory: A dictionary in which `guarded-mda` remembers each sender. Start with `{}`, and pass the same one in
             each round. Without it, the rule sees only this round.
         senders: For `memory`, a name for the sender of each vector. By default, it is the vector's index.
+        momentum: For `memory`, the coefficient of the senders' momentum, if the vectors are momentums. The rule needs
+            it to recover their newest gradients.
         threads: The maximum number of threads. It does not change the result.
         roles: For models: the module, the result of `byzsgd.roles`, or a list with the role of each layer. The rule
             combines the trained layers. Local ones are omitted, or None in a list, and all others are medians.
@@ -106,25 +108,26 @@ def aggregate(
     seed = _integer(seed, "seed", MAX_SEED)
     threads = _integer(threads, "threads")
     previous = previous if previous is None else inputs.layers(previous, "previous")
-    histories = {} if memory is None else _histories(memory, senders, inputs)
+    kept = None if memory is None else RuleMemory(memory, senders, len(inputs.rows), inputs.dimension, momentum)
     for name, value in ("previous", previous), ("memory", memory):
-        if value is not None and rule_name(rule) != READERS[name]:
-            raise ValueError(f"{name} is only for {READERS[name]}, but the rule is {rule_name(rule)}")
-    if senders is not None and memory is None:
-        raise ValueError("senders is only for memory: pass memory={}, and the same dictionary in each round")
-    pointers = _pointers(list(histories.values())) if histories else None
+        if value is not None and name not in carried(rule):
+            readers = " or ".join(each["name"] for each in _catalogue()["rules"] if name in carried(each["name"]))
+            raise ValueError(f"{name} is only for {readers}, but the rule is {_rule_name(rule)}")
+    if memory is None and (senders is not None or momentum):
+        name = "momentum" if senders is None else "senders"
+        raise ValueError(f"{name} is only for memory: pass memory={{}}, and the same dictionary in each round")
     sizes = np.array([inputs.rows[0][key].size for key in inputs.trained], np.intp)
 
     def call(rows: list[Floats], previous: Floats | None) -> Floats:
         start = None if previous is None else previous.ctypes.data
         tensors = sizes.ctypes.data, len(sizes)
-        return _call("aggregate", rows, spelled, tolerated, seed, start, pointers, *tensors, threads)
+        return _call("aggregate", rows, spelled, tolerated, seed, start, kept and kept.pointer, *tensors, threads)
 
     result = inputs.map(
         call, _median if tolerated and spelled != b"average" else _mean, previous, apart=spelled in _coordinatewise()
     )
-    if memory is not None:
-        memory.update(histories)
+    if kept is not None:
+        kept.commit()
     if roles is None and inputs.may_hide_statistics:
         warnings.warn(UNNAMED, stacklevel=2)
     if f is None and not tolerated and (warning := _plain_average_warning(spelled, len(inputs.rows))):
@@ -143,25 +146,20 @@ def _max_tolerated(spelled: bytes, n: int) -> int:
     return 0
 
 
-def rule_name(rule: Specification) -> str:
+def _rule_name(rule: Specification) -> str:
     """The name of a rule, without its parameters and pre-aggregations."""
     return _spelled(rule).decode().partition("\n")[0].partition(":")[0].strip()
 
 
-def _histories(memory: dict[Any, Any], senders: Iterable[Hashable] | None, inputs: Vectors) -> dict[Any, Floats]:
-    """For the sender of each vector, the array in which the library remembers it."""
-    if not isinstance(memory, dict):
-        raise ValueError(f"memory must be a dictionary, which is empty at first, not {type(memory).__name__}")
-    count = len(inputs.rows)
-    names = list(range(count) if senders is None else senders)
-    if len(names) != count or len(set(names)) != count:
-        raise ValueError(f"senders must have another name for each of the {count} vectors, not {names!r}")
-    shape = (2 * inputs.dimension + 1,)
-    histories = {name: memory[name] if name in memory else np.zeros(shape, np.float32) for name in names}
-    for name, row in histories.items():
-        if not (isinstance(row, np.ndarray) and (row.dtype, row.shape) == (np.float32, shape) and row.flags.carray):
-            raise ValueError(f"memory[{name!r}] is not from vectors of this size; start another model with {{}}")
-    return histories
+def carried(rule: Specification) -> tuple[str, ...]:
+    """The arguments of `aggregate` that carry the state of a rule from round to round."""
+    return _carried_by_name().get(_rule_name(rule), ())
+
+
+@functools.cache
+def _carried_by_name() -> dict[str, tuple[str, ...]]:
+    arguments = {None: (), "aggregate": ("previous",), "senders": ("memory", "senders")}
+    return {rule["name"]: arguments[rule["remembers"]] for rule in _catalogue()["rules"]}
 
 
 def _median(rows: list[Floats]) -> Floats:

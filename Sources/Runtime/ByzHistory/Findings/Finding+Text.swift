@@ -55,9 +55,12 @@ extension Finding {
         + "show that the rule withstands it"
     case .underusedWorker(let node, let own, let usual):
       return "\(name(node)) counted little: \(own.text) (the median worker: \(usual.text))"
+    case .lostStanding(let node, let share, let weight):
+      return
+        "\(name(node)) lost its standing in \(percent(share)) of the steps, since its updates helped the others far "
+        + "less than usual; its mean weight was \(weightText(weight))"
     case .hardlyUsedWorker(let node, let used):
-      return "the rule used \(percent(used)) of the updates of \(name(node)), as happens to honest sites with unusual "
-        + "data; evaluate the model there"
+      return "\(name(node)) counted little: \(Influence(used: used).text)"
     case .distantServer(let node, let distance):
       return
         "the models of \(name(node)) differ from the median model by \(readable(distance, digits: 2)) times its norm"
@@ -89,8 +92,7 @@ extension Finding.Pace {
 extension Finding.Influence {
   fileprivate var text: String {
     let parts = [
-      "used in \(percent(used))",
-      weight.map { String(format: "weight %.2f", $0) },
+      "weight \(weightText(used))",
       deviation.map { String(format: "distance %.1f, cosine %.2f", $0.distance, $0.cosine) },
       trainingExamples.map { "reports \($0) examples" },
     ]

@@ -29,9 +29,11 @@ package enum Finding: Codable, Equatable, Sendable {
   case slowWorker(node: NodeID, pace: Pace)
   /// An injected attack was mostly too late to have an effect.
   case lateAttacker(node: NodeID, arrived: Double)
-  /// The rule rarely used a worker's momentums that arrived in time.
+  /// The rule gave little weight to a worker's momentums that arrived in time.
   case underusedWorker(node: NodeID, own: Influence, usual: Influence)
-  /// The rule hardly used a worker's momentums, and no other finding says so or explains it.
+  /// A worker had lost its standing in this share of the steps, and had this mean weight in all.
+  case lostStanding(node: NodeID, share: Double, weight: Double)
+  /// Only in summaries that earlier releases have stored: like `underusedWorker`.
   case hardlyUsedWorker(node: NodeID, used: Double)
   /// A server's models were far from the median model. The distance is divided by that model's norm.
   case distantServer(node: NodeID, distance: Double)
@@ -53,9 +55,8 @@ package enum Finding: Codable, Equatable, Sendable {
   /// How much a worker counted, and how it differs from the others. The optional values are those of
   /// `RunSummary.Node`. They are unknown until the run has ended.
   package struct Influence: Codable, Equatable, Sendable {
-    /// The share that the rule used of the momentums that arrived in time.
+    /// The mean weight of the momentums that arrived in time.
     package var used: Double
-    package var weight: Double?
     package var deviation: Deviation?
     package var trainingExamples: Int?
   }
@@ -67,7 +68,8 @@ package enum Finding: Codable, Equatable, Sendable {
       .differingConfigurations:
       nil
     case .lateWorker(let node, _, _), .slowWorker(let node, _), .lateAttacker(let node, _),
-      .underusedWorker(let node, _, _), .hardlyUsedWorker(let node, _), .distantServer(let node, _),
+      .underusedWorker(let node, _, _), .lostStanding(let node, _, _), .hardlyUsedWorker(let node, _),
+      .distantServer(let node, _),
       .oversizedInputs(let node, _, _),
       .misfitLabels(let node, _, _):
       node

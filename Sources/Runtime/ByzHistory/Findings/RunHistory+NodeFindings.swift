@@ -13,19 +13,15 @@ extension RunHistory {
   /// - Parameter workers: the summaries of the workers; empty while the run is unfinished.
   package func nodeFindings(workers: [RunSummary.Node]) -> [Finding] {
     let seen = isLedByWorkers ? countedObservations : observations(of: workers)
-    let reports = directory.dataReports(in: topology)
-    let ofData = topology.dataFindings(in: reports)
+    let ofData = topology.dataFindings(in: directory.dataReports(in: topology))
     let ofWorkers = seen.compactMap { lateAttack(in: $0) ?? $0.finding(in: topology) }.filter { finding in
-      guard case .underusedWorker(let worker, let own, _) = finding, let report = reports[worker] else { return true }
-      if ofData.contains(where: { $0.node == worker }) { return false }
-      // The rule also leaves out honest sites with unusual data. The misfit tells whether the model suits them anyway.
-      // But it is only the worker's claim, so it does not excuse what servers see of a plain attack.
-      let lacksMisfit = report.misfit == nil && step > topology.training.misfitStep + 1
-      return lacksMisfit || own.deviation?.isExtreme == true
+      switch finding {
+      // A finding about its data explains why a worker counts little.
+      case .underusedWorker, .lostStanding: !ofData.contains { $0.node == finding.node }
+      default: true
+      }
     }
-    let named = Set((ofData + ofWorkers).filter { if case .slowWorker = $0 { false } else { true } }.map(\.node))
-    let others = seen.filter { $0.isHardlyUsed && !named.contains($0.worker) }
-    return ofData + distantServers + ofWorkers + others.map { .hardlyUsedWorker(node: $0.worker, used: $0.own.used) }
+    return ofData + distantServers + ofWorkers
   }
 
   /// What the servers have told the workers of a site that `isLedByWorkers`. Only that compares them with others.
@@ -50,10 +46,9 @@ extension RunHistory {
     let shares = momentumShares
     let known = shares.compactMap(\.self)
     let usualArrived = median(of: known.map(\.arrived)) ?? 0
-    var usual = Finding.Influence(used: median(of: known.filter { $0.arrived > 0 }.map { $0.used / $0.arrived }) ?? 0)
+    var usual = Finding.Influence(used: median(of: known.compactMap(\.weight)) ?? 0)
     // One site's summary lacks the other workers, and so their medians. A site never knows the others' sizes.
     if summaries.count == shares.count {
-      usual.weight = median(of: summaries.compactMap(\.weight))
       usual.deviation = Deviation(medianOf: summaries.compactMap(\.deviation))
       usual.trainingExamples = site == nil ? summaries.compactMap(\.trainingExamples).upperMedian : nil
     }
@@ -66,12 +61,11 @@ extension RunHistory {
       let name = worker.description
       let summary = summaries.first { $0.id == name }
       let own = Finding.Influence(
-        used: share.arrived > 0 ? share.used / share.arrived : 0, weight: summary?.weight,
-        deviation: summary?.deviation, trainingExamples: summary?.trainingExamples)
+        used: share.weight ?? 0, deviation: summary?.deviation, trainingExamples: summary?.trainingExamples)
       return WorkerObservation(
         worker: worker, steps: share.steps, arrived: share.arrived, usualArrived: usualArrived,
         neededSeconds: seconds(\.neededMicroseconds), usualSeconds: seconds(\.medianNeededMicroseconds), own: own,
-        usual: usual, workerCount: known.count)
+        usual: usual, demoted: share.demoted)
     }
   }
 
@@ -90,9 +84,4 @@ extension RunHistory {
     let maxDistance = max(10 * (median(of: servers.map { $0.distance }) ?? 0), 0.01)
     return servers.filter { $0.distance > maxDistance }.map { .distantServer(node: $0.id, distance: $0.distance) }
   }
-}
-
-extension Deviation {
-  /// Whether momentums are further from the median than those of unusual sites that we have seen, or point against it.
-  fileprivate var isExtreme: Bool { distance >= 12 || cosine < -0.1 }
 }

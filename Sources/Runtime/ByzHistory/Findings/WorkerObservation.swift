@@ -16,24 +16,25 @@ struct WorkerObservation {
   let usualSeconds: Double
   let own: Finding.Influence
   let usual: Finding.Influence
-  /// The number of workers among which its deviation was measured.
-  var workerCount = 1
+  /// The share of `steps` in which it had lost its standing.
+  var demoted = 0.0
 
   /// After fewer steps, chance or a short pause of a worker would look like a fault.
   private static let minSteps = 50
   /// A busy host causes shorter delays than this, in seconds.
   private static let minDelay = 0.25
-  /// With equal data, the least used worker stays below this `Deviation.distance`.
-  private static let minDistance = 1.5
-  /// Below this share of the usual use, a worker is named whatever its deviation is. Equal data rarely lead so low.
-  private static let minUse = 0.01
+  /// Below this mean weight, a worker counts little.
+  private static let minWeight = 0.25
+  /// An honest worker can lose its standing for a few steps, as after a batch with a rare class.
+  private static let maxDemoted = 0.1
 
   /// Nil if the worker counts about as much as the others, and is about as fast.
   func finding(in topology: Topology) -> Finding? {
     guard steps >= MomentumCounts.minSteps else { return nil }
     let pace = neededSeconds >= 1.25 * usualSeconds && usualSeconds > 0 ? pace(in: topology) : nil
     if isLate(in: topology) { return .lateWorker(node: worker, arrived: arrived, pace: pace) }
-    if isLeftOut { return .underusedWorker(node: worker, own: own, usual: usual) }
+    if demoted > Self.maxDemoted { return .lostStanding(node: worker, share: demoted, weight: own.used) }
+    if countsLittle { return .underusedWorker(node: worker, own: own, usual: usual) }
     return neededSeconds - usualSeconds < Self.minDelay ? nil : pace.map { .slowWorker(node: worker, pace: $0) }
   }
 
@@ -59,23 +60,12 @@ struct WorkerObservation {
     return pace
   }
 
-  /// Whether the rule used less than a quarter of its momentums, and far fewer than of others, whatever the cause is.
-  var isHardlyUsed: Bool {
+  /// Whether its mean weight is low, and far below that of others, whatever the cause is.
+  private var countsLittle: Bool {
     let momentums = Double(steps) * arrived
     // A rule that leaves out most workers does so by chance, too, so it needs more steps.
-    let isUnusual = usual.used > 0.5 && momentums >= 5 || Self.isFar(own.used, below: usual.used, in: momentums)
-    return own.used < 0.25 && isUnusual
-  }
-
-  private var isLeftOut: Bool {
-    let isRare = Self.isFar(own.used, below: usual.used, in: Double(steps) * arrived)
-    if isRare, steps >= Self.minSteps, own.used < Self.minUse * usual.used { return true }
-    guard let deviation = own.deviation else { return isRare && own.used == 0 }
-    // A few rounds are not enough for `isFar`.
-    let isUnused = own.used == 0 && usual.used > 0.5 && steps > 2
-    // A worker is part of the median, so even pure noise has about this cosine.
-    let noiseCosine = 0.8 / Double(workerCount).squareRoot()
-    return (isRare || isUnused) && (deviation.distance >= Self.minDistance || deviation.cosine < 0.6 * noiseCosine)
+    let isUnusual = usual.used > 0.5 && momentums >= 3 || Self.isFar(own.used, below: usual.used, in: momentums)
+    return own.used < Self.minWeight && isUnusual
   }
 
   /// Whether `share` is less than half of `usual`, and less than chance explains: rules exclude some momentums in every
@@ -102,7 +92,7 @@ extension MomentumCounts {
     return WorkerObservation(
       worker: worker, steps: steps - start.steps, arrived: added(\.inTime) / added(\.steps), usualArrived: 1,
       neededSeconds: Double(neededMicroseconds) / 1e6, usualSeconds: Double(medianNeededMicroseconds) / 1e6,
-      own: Finding.Influence(used: added(\.used) / max(1, added(\.inTime))),
-      usual: Finding.Influence(used: added(\.medianUsed) / added(\.steps)))
+      own: Finding.Influence(used: max(0, used - start.used) / max(1, added(\.inTime))),
+      usual: Finding.Influence(used: max(0, medianUsed - start.medianUsed) / added(\.steps)))
   }
 }

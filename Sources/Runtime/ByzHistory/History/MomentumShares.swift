@@ -3,13 +3,20 @@ import ByzNumerics
 import ByzProtocol
 import Foundation
 
-/// How often a worker's momentums arrived and were used, as shares of some steps: the median of the servers' reports.
+/// How often a worker's momentums arrived and how much they counted, as shares of some steps: the median of the
+/// servers' reports.
 package struct MomentumShare {
+  /// The mean weight in the rule, with 0 for the steps without its momentum.
   package let used: Double
   /// Includes momentums that the rule did not use.
   package let arrived: Double
   /// The number of steps with reports.
   package let steps: Int
+  /// The steps in which it had lost its standing.
+  package var demoted = 0.0
+
+  /// The mean weight of the momentums that arrived in time; nil if none did.
+  package var weight: Double? { arrived > 0 ? min(1, used / arrived) : nil }
 }
 
 extension RunHistory {
@@ -35,20 +42,26 @@ extension RunHistory {
         let shares = servers.compactMap { server -> MomentumShare? in
           var steps = 0
           var arrived = 0
-          var used = 0
+          var used = 0.0
+          var demoted = 0
           for (step, tally) in server[part] where step >= joinedAt {
             steps += tally.steps
             arrived += tally.arrived[worker.index]
-            used += tally.used[worker.index]
+            // The tallies come in any order, which must not change a digit.
+            used = Selection.rounded(used + tally.used[worker.index])
+            demoted += tally.demoted[worker.index]
           }
           guard steps > 0 else { return nil }
           return MomentumShare(
-            used: Double(used) / Double(steps), arrived: Double(arrived) / Double(steps), steps: steps)
+            used: used / Double(steps), arrived: Double(arrived) / Double(steps), steps: steps,
+            demoted: Double(demoted) / Double(steps))
         }
         guard let used = median(of: shares.map(\.used)), let arrived = median(of: shares.map(\.arrived)) else {
           return nil
         }
-        return MomentumShare(used: used, arrived: max(used, arrived), steps: shares.map(\.steps).upperMedian ?? 0)
+        return MomentumShare(
+          used: used, arrived: max(used, arrived), steps: shares.map(\.steps).upperMedian ?? 0,
+          demoted: median(of: shares.map(\.demoted)) ?? 0)
       }
     }
   }
@@ -56,7 +69,11 @@ extension RunHistory {
   /// Each worker's shares in the whole run; nil without reports.
   package var momentumShares: [MomentumShare?] {
     let reported = momentumShares(in: 1...max(1, topology.training.steps), parts: 1).map(\.[0])
-    return zip(topology.quorums.workerIDs, reported).map { worker, share in countedShare(of: worker) ?? share }
+    return zip(topology.quorums.workerIDs, reported).map { worker, share in
+      guard var counted = countedShare(of: worker) else { return share }
+      counted.demoted = share?.demoted ?? 0
+      return counted
+    }
   }
 
   /// The number of steps in which a robust rule had fewer than 3 f_w + 1 momentums: the median of the honest servers.
@@ -78,7 +95,7 @@ extension RunHistory {
     let steps = earlierSteps + counts.steps
     guard steps > 0 else { return nil }
     let attended = Double(earlierSteps) * attendance(of: [worker] + honestServers.map(\.id), until: last)
-    let used = (Double(counts.used) + attended * (earlier?.used ?? 0)) / Double(steps)
+    let used = (counts.used + attended * (earlier?.used ?? 0)) / Double(steps)
     let arrived = (Double(counts.inTime) + attended * (earlier?.arrived ?? 0)) / Double(steps)
     return MomentumShare(used: used, arrived: arrived, steps: steps)
   }
@@ -121,3 +138,6 @@ package func percent(_ share: Double) -> String {
   if percent > 0 && percent < 0.001 { return "less than 0.001 %" }
   return String(format: percent != 0 && percent < 1 ? "%.1g %%" : "%.0f %%", percent)
 }
+
+/// For example `0.93`.
+package func weightText(_ weight: Double) -> String { String(format: "%.2f", weight) }

@@ -17,7 +17,7 @@ package final class NodeRecord {
   private let id: NodeID
   private let topology: Topology
   private let directory: RunDirectory
-  /// Serializes access to `metrics`, `weights`, `deviations`, `identical` and `suppressed`.
+  /// Serializes access to `metrics`, `deviations`, `identical` and `suppressed`.
   private let queue: RecordQueue
   private let metrics: NodeMetrics
   private var validations: MetricsLog?
@@ -32,7 +32,6 @@ package final class NodeRecord {
   /// The last step at which each kind of event was counted. Simulated nodes repeat steps after an outage, which must
   /// not count twice.
   private var countedSteps: [String: Int] = [:]
-  private var weights = WorkerWeights()
   private var deviations = WorkerDeviations()
   private var identical = IdenticalUpdates()
   private var suppressed: SuppressedUpdates
@@ -288,7 +287,6 @@ package final class NodeRecord {
     // Waiting bounds the number of queued vectors. It rarely blocks, since the previous sample is several steps old.
     queue.wait()
     queue.perform(isHeavy: true) { [self] in
-      weights.add(sample, from: workers)
       deviations.add(sample, from: workers)
       suppressed.add(sample)
       // Only a program can give its workers the same batches.
@@ -401,7 +399,6 @@ package final class NodeRecord {
     }
     if unmovedModel != nil { summary.unmoved = true }
     if computedSteps > 0, id.role == .server {
-      summary.weights = weights.means
       summary.deviations = deviations.means
       summary.identical = identical.workers
       summary.suppressed = suppressed.shares

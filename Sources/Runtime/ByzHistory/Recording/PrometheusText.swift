@@ -11,9 +11,9 @@ package struct NodeSnapshot: Sendable {
   let sent: [String: TrafficCounters.Sent]
 
   /// By peer: the share of the steps that `counts`, a part of `tally`, has.
-  fileprivate func shares(_ counts: [Int]) -> [String: Double]? {
+  fileprivate func shares(_ counts: [Double]) -> [String: Double]? {
     guard tally.steps > 0, !counts.isEmpty else { return nil }
-    return Dictionary(uniqueKeysWithValues: peers.map { ("\($0)", Double(counts[$0.index]) / Double(tally.steps)) })
+    return Dictionary(uniqueKeysWithValues: peers.map { ("\($0)", counts[$0.index] / Double(tally.steps)) })
   }
 }
 
@@ -40,15 +40,17 @@ package struct PrometheusText {
     add("loss", "Loss on the test set, at the last evaluation.", summary.loss)
     add("measure", "Metrics of your program, at the last evaluation.", by: "name", summary.metrics)
     add(
-      "selected_ratio", "Share of the steps in which the rule used a worker's momentum.", by: "peer",
+      "selected_ratio", "Mean weight of a worker's momentum in the rule, over all steps.", by: "peer",
       snapshot.shares(snapshot.tally.used))
     add(
       "arrived_ratio", "Share of the steps in which a peer's vector arrived in time.", by: "peer",
-      snapshot.shares(snapshot.tally.arrived))
-    let fates = summary.momentums.map { ["early": $0.early, "grace": $0.grace, "late": $0.late, "used": $0.used] }
+      snapshot.shares(snapshot.tally.arrived.map(Double.init)))
+    let fates = summary.momentums.map {
+      ["early": Double($0.early), "grace": Double($0.grace), "late": Double($0.late), "used": $0.used]
+    }
     add(
       "momentums_total", "Steps by what became of the worker's momentum: the median of its servers' counts.",
-      by: "fate", fates?.mapValues { Double($0) })
+      by: "fate", fates)
     add("sent_messages_total", "Messages sent, by kind.", by: "kind", snapshot.sent.mapValues { Double($0.messages) })
     add("sent_bytes_total", "Bytes sent, by kind.", by: "kind", snapshot.sent.mapValues { Double($0.bytes) })
     add(

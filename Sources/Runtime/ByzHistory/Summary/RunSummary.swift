@@ -24,7 +24,7 @@ package struct RunSummary: Codable, Sendable {
     /// The fraction of steps in which its vector arrived in time. For a server, this is the mean over the honest
     /// workers; for a worker, the median over the honest servers.
     package var arrived: Double?
-    /// The fraction of all steps in which the aggregation rule used its momentum; the median over the honest servers.
+    /// Its mean weight over all steps, with 0 for those without its momentum; the median over the honest servers.
     package var selected: Double?
     /// What a faulty worker knew when it forged momentums; nil for other faults.
     package var forged: NodeSummary.Forgeries?
@@ -41,10 +41,9 @@ package struct RunSummary: Codable, Sendable {
     package var rejected: [String: [String: NodeSummary.Rejections]]?
     /// Its last evaluation of the global model on its own data.
     package var validation: Validation?
-    /// The worker's long-term weight in the aggregation rule, from 0 to 1; nil if the rule has no such weights. Each
-    /// server averages it over a sample of the steps, and this is the median over the honest servers.
+    /// The mean weight in the aggregation rule, from 0 to 1, of the worker's momentums that arrived in time.
     package var weight: Double?
-    /// How a worker's momentums differ from the others' in the steps sampled for `weight`; nil if it had none there.
+    /// How a worker's momentums differ from the others' in a sample of the steps; nil if it had none there.
     package var deviation: Deviation?
     /// The number of training examples that a worker says it has; nil if that is unknown or private.
     package var trainingExamples: Int?
@@ -295,7 +294,7 @@ struct SummaryBuilder {
     }
     let workerNodes = zip(topology.quorums.workerIDs, history.momentumShares).map { id, share in
       var worker = node(id, summaries[id], history, arrived: share?.arrived, selected: share?.used)
-      worker.weight = median(of: servers.compactMap { $0.weights?["\(id)"] })
+      worker.weight = share?.weight
       worker.deviation = Deviation(medianOf: servers.compactMap { $0.deviations?["\(id)"] })
       worker.trainingExamples = summaries[id]?.trainingExamples
       worker.ledgerEpsilon = summaries[id]?.ledgerEpsilon

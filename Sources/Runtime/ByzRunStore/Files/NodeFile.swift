@@ -55,7 +55,9 @@ package struct NodeFile: Sendable {
   }
   /// The node's state at a step, with a server's model.
   package static let checkpoint = NodeFile(name: "checkpoint-*.safetensors", isLarge: true, audience: .partners) {
-    4 * $0.modelBytes + 1 << 16
+    // The rule's record of a worker has 16 bytes for each other one, and those that have left stay for a while.
+    let workers = $0.quorums.workers.indexLimit
+    return 4 * $0.modelBytes + workers * (128 + 16 * workers) + 1 << 16
   }
   /// Empty, so that it can be renamed on a full disk. It names the newest checkpoint that a quorum of servers has.
   static let commonStep = NodeFile(name: "common-*") { _ in 0 }

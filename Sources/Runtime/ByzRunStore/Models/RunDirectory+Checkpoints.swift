@@ -10,6 +10,9 @@ import Foundation
 /// Checkpoints that PyTorch can read. Tensors of the momentum, of the second moment of Adam or Yogi, and of the last
 /// aggregate have the prefixes `momentum.`, `second_moment.` and `aggregate.`.
 extension RunDirectory {
+  /// A worker's index follows it in the name of the tensor with the rule's record of that worker.
+  private static let recordPrefix = "__rule__.worker-"
+
   /// Writes a checkpoint atomically, and deletes old files, or if the disk is full, deletes them first.
   ///
   /// Of a worker's checkpoint with a model, it writes only that final model, which has a file of its own.
@@ -24,9 +27,13 @@ extension RunDirectory {
       checkpoint.secondMoment.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "second_moment.") },
       checkpoint.aggregate.map { Safetensors.TensorGroup(vector: $0, tensors: trained, prefix: "aggregate.") },
     ].compactMap(\.self)
+    let records = checkpoint.ruleRecords.sorted { $0.key < $1.key }.map { worker, record in
+      let tensor = ParameterShape("\(worker)", [record.count])
+      return Safetensors.TensorGroup(vector: record, tensors: [tensor], prefix: Self.recordPrefix)
+    }
     try makingRoom(for: node, in: topology) {
       try Safetensors.write(
-        parts, metadata: metadata(of: node, step: checkpoint.step, in: topology),
+        parts + records, metadata: metadata(of: node, step: checkpoint.step, in: topology),
         to: self.checkpoint(of: node, step: checkpoint.step))
     }
     let kept = Checkpoint.kept(
@@ -164,8 +171,18 @@ extension RunDirectory {
     let momentum = try file.range(of: trained, prefix: "momentum.").map(vector)
     let secondMoment = try file.range(of: trained, prefix: "second_moment.").map(vector)
     let aggregate = try file.range(of: trained, prefix: "aggregate.").map(vector)
-    guard [model, momentum, secondMoment, aggregate].allSatisfy({ $0?.isFinite ?? true }) else { throw file.notFinite }
-    return Checkpoint(step: step, model: model, momentum: momentum, secondMoment: secondMoment, aggregate: aggregate)
+    var records: [Int: Vector] = [:]
+    for worker in topology.quorums.workerIDs.map(\.index) {
+      guard let tensor = file.header.tensors[ExactText("\(Self.recordPrefix)\(worker)")], tensor.type == .float32 else {
+        continue
+      }
+      records[worker] = try file.vector(at: tensor.elements)
+    }
+    let vectors = [model, momentum, secondMoment, aggregate].compactMap(\.self) + records.values
+    guard vectors.allSatisfy(\.isFinite) else { throw file.notFinite }
+    return Checkpoint(
+      step: step, model: model, momentum: momentum, secondMoment: secondMoment, aggregate: aggregate,
+      ruleRecords: records)
   }
 
   func openTensors(at path: String) throws(RunDirectoryFailure) -> UntrustedFile {

@@ -47,7 +47,6 @@ extension NodeSummary {
         "its metrics",
         Bounds.areNames((metrics ?? [:]).keys) && (metrics ?? [:]).values.allSatisfy(Bounds.isMetric)
       ),
-      ("its shares", Self.areShares(weights ?? [:], of: ids)),
       ("its deviations", (deviations ?? [:]).allSatisfy { ids.contains($0.key) && $0.value.isWithinBounds }),
       ("its suppressed tensors", Self.areShares(suppressed ?? [:], of: Set(topology.model.tensors.map(\.name)))),
       ("its identical workers", ids.isSuperset(of: identical ?? [])),

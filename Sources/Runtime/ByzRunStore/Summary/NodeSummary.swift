@@ -90,8 +90,6 @@ package struct NodeSummary: Codable, Sendable {
   /// The user's metrics at the last evaluation, by name.
   package var metrics: [String: Double]?
   package var evaluatedStep: Int?
-  /// Servers only, by worker: its `weight` of `RunSummary.Node`, as measured here.
-  package var weights: [String: Double]?
   /// Servers only, by worker: its `deviation` of `RunSummary.Node`, as measured here.
   package var deviations: [String: Deviation]?
   /// Servers only, by tensor: the share of momentums that the rule discarded because few workers changed a coordinate,

@@ -179,7 +179,7 @@ extension TraceDigest {
     add(report.step)
     switch report {
     case .updated(_, let parameters, let contributors, let selected, _):
-      for node in contributors + selected { add(node) }
+      for node in contributors + selected.workers { add(node) }
       add(parameters)
     case .resumed(_, let parameters): add(parameters)
     case .adopted(_, let parameters, let contributors):

@@ -48,7 +48,7 @@ extension TraceEvent.What: CustomStringConvertible {
     case .sent(let message, let receivers): "sends \(message.text) to \(receivers.text)"
     case .lost(let message, let receiver): "loses \(message.text) to \(receiver)"
     case .reported(.updated(let step, let parameters, let contributors, let selected, _)):
-      "reaches step \(step) with \(contributors.text), selected \(selected.text): \(parameters)"
+      "reaches step \(step) with \(contributors.text), selected \(selected.workers.text): \(parameters)"
     case .reported(.resumed(let step, let parameters)): "resumes from step \(step): \(parameters)"
     case .event(.left(let step)): "ends its training loop before step \(step)"
     case .notified(let notice): "\(notice)"

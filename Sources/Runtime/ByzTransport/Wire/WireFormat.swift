@@ -27,7 +27,7 @@ import ByzProtocol
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each, and of
 /// each hash.
 package enum WireFormat {
-  package static let version: UInt16 = 19
+  package static let version: UInt16 = 20
   /// The length of a header, in bytes.
   package static let headerLength = 64
   /// The length of a topology digest, in bytes.

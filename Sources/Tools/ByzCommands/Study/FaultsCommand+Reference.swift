@@ -116,6 +116,7 @@ extension FaultsCommand {
     ### Shared parameters
 
     A worker's *lasting deviation* is how its momentums differ from those of the others over many steps. The default
-    rule, [`guarded-mda`](../rules.md), remembers it, so attackers try to disguise it.
+    rule, [`guarded-mda`](../rules.md), remembers it, so attackers try to disguise it. That rule also lets the workers
+    judge each other as *jurors*, and lowers the weight of one with a bad *standing*.
     """
 }

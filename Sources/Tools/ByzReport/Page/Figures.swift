@@ -263,9 +263,9 @@ struct Figures {
     if run.step == 0 || !run.hasServers { return nil }
     let rule = run.topology.aggregation.description
     return Figure(
-      id: "workers", title: "Use of the workers' updates",
+      id: "workers", title: "Weights of the workers' updates",
       caption: """
-        A band is dark where the rule \(rule) used the worker's update, pale where it did not, and empty where none \
+        The dark part of a band is the weight that the rule \(rule) gave the worker's update. It is empty where none \
         arrived on time, according to the median server.
         """,
       drawing: WorkerBands.drawing(of: run), isDetail: run.topology.quorums.workers.count > 2 * NodeLabels.maxCount)

@@ -3,7 +3,7 @@ import ByzProtocol
 import ByzRunStore
 import ByzTopology
 
-/// The table on a report's first screen: each node's state and troubles, and how often a worker was on time and used.
+/// The table on a report's first screen: each node's state and troubles, and each worker's punctuality and weight.
 ///
 /// Servers that fare alike share a row, and so do the workers of a large run.
 struct StateTable {
@@ -49,9 +49,9 @@ struct StateTable {
     let troubledFirst = groups.sorted { $0[0].condition.troubles.count > $1[0].condition.troubles.count }
     let rows = ((areFew ? workers.map { [$0] } : []) + troubledFirst).map { row(of: $0.map(\.id), $0[0].condition) }
     return """
-      <div id="states"><p>\(verdict)</p>\(htmlTable(["node", "state", "on time", "used"], rows))\
-      <p class="notes">The percentages count the steps in which a worker's update was on time, and was used. A robust \
-      rule also leaves out honest updates. A careful attacker is used, and shows no trouble.</p></div>
+      <div id="states"><p>\(verdict)</p>\(htmlTable(["node", "state", "on time", "weight"], rows))\
+      <p class="notes">A weight of 1 means that a worker's updates counted fully whenever they were on time. A robust \
+      rule also gives honest updates less. A careful attacker keeps its weight, and shows no trouble.</p></div>
       """
   }
 
@@ -64,7 +64,7 @@ struct StateTable {
     return """
       <tr><th scope="row">\(swatch)\(labels.names(of: ids))</th><td>\((state + troubles).joined(", "))\(fault)</td>\
       <td class="name">\(NodeTable.range(ofShares: known.map(\.arrived)))</td>\
-      <td class="name">\(NodeTable.range(ofShares: known.map(\.used)))</td></tr>
+      <td class="name">\(rangeText(of: known.compactMap(\.weight), weightText) ?? "")</td></tr>
 
       """
   }
@@ -76,6 +76,7 @@ extension Finding {
     case .lateWorker, .lateAttacker: "often late"
     case .slowWorker: "slow"
     case .underusedWorker, .hardlyUsedWorker: "little influence"
+    case .lostStanding: "lost its standing"
     case .distantServer: "deviating models"
     case .oversizedInputs: "large inputs"
     case .misfitLabels: "labels do not fit"

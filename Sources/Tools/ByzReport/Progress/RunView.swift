@@ -84,11 +84,11 @@ enum RunView {
     let all = run.momentumShares(in: 1...max(1, run.step), parts: 1, ofFirst: workerCount)
     let shown = quorums.workerIDs.prefix(workerCount).enumerated().filter { run.nodes.keys.contains($0.element) }
     let workers = shown.map { position, node in
-      let used = all[position][0].map { String(format: "%.0f%%", 100 * $0.used) }
-      return row(node, used, recent[position].map(sign).joined())
+      let weight = all[position][0]?.weight.map(weightText)
+      return row(node, weight, recent[position].map(sign).joined())
     }
     return [line("server", "step", "acc", ["loss"], .faint)] + servers
-      + [line("worker", "step", "used", ["in the last \(parts * distance) steps"], .faint)] + workers
+      + [line("worker", "step", "weight", ["in the last \(parts * distance) steps"], .faint)] + workers
   }
 
   // MARK: - Bars
@@ -100,7 +100,7 @@ enum RunView {
     return locale.uppercased().replacing("-", with: "").contains("UTF8")
   }()
 
-  /// How often the rule used a momentum in a part of the run; blank if none arrived.
+  /// How much a worker's momentums counted in a part of the run; blank if none arrived.
   private static func sign(of part: MomentumShare?) -> String {
     guard let part, part.arrived > 0 else { return " " }
     let signs = Array(hasBlocks ? "▁▂▃▄▅▆▇█" : ".:-=+*#%")

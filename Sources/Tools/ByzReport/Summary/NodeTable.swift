@@ -8,11 +8,11 @@ import Foundation
 
 /// The table of a run's nodes in its summary. Nodes that fared alike share a row:
 ///
-///       node           fault     state                  used  on time
-///       server-0 to 4  none      finished                       100 %
-///       worker-0 to 4  none      finished         78 to 83 %    100 %
-///       worker-5       reversed  finished                0 %     98 %
-///       worker-6       none      lost at step 40         6 %      8 %
+///       node           fault     state                  weight  on time
+///       server-0 to 4  none      finished                         100 %
+///       worker-0 to 4  none      finished         0.93 to 0.98    100 %
+///       worker-5       reversed  finished                 0.02     98 %
+///       worker-6       none      lost at step 40          0.95      8 %
 struct NodeTable {
   let summary: RunSummary
 
@@ -29,7 +29,7 @@ struct NodeTable {
     let fault: String?
     let state: State
     let hasRestarted: Bool
-    let isRarelyUsed: Bool
+    let countsLittle: Bool
     let isOftenLate: Bool
   }
 
@@ -50,7 +50,7 @@ struct NodeTable {
   /// - Parameter nodes: all nodes of one role.
   private func rows(of nodes: [RunSummary.Node]) -> [Row] {
     let lost = Set(summary.lost)
-    let usualUsed = median(of: nodes.compactMap(\.selected)) ?? 0
+    let usualWeight = median(of: nodes.compactMap(\.weight)) ?? 0
     let usualOnTime = median(of: nodes.compactMap(\.arrived)) ?? 0
     func kind(of node: RunSummary.Node) -> Kind {
       let hasFinished = [.completed, .uncertified].contains(summary.outcome) && node.step >= summary.steps
@@ -59,7 +59,7 @@ struct NodeTable {
         fault: node.fault,
         state: lost.contains(node.id) ? .lost : isLate ? .late : hasFinished ? .finished : .unfinished,
         hasRestarted: node.restarts > 0,
-        isRarelyUsed: (node.selected ?? 0) < usualUsed / 2,
+        countsLittle: (node.weight ?? 0) < usualWeight / 2,
         isOftenLate: (node.arrived ?? 0) < usualOnTime / 2)
     }
     return nodes.grouped(by: kind).map { (kind(of: $0[0]), $0) }
@@ -74,11 +74,11 @@ struct NodeTable {
         nodeRanges(row.nodes.compactMap { NodeID($0.id) }, width: Self.maxNamesWidth),
         fault.count <= faultWidth ? fault : "\(fault.prefix(faultWidth - 3))...",
         state(of: row),
-        Self.range(ofShares: row.nodes.compactMap(\.selected)),
+        rangeText(of: row.nodes.compactMap(\.weight), weightText) ?? "",
         Self.range(ofShares: row.nodes.compactMap(\.arrived)),
       ]
     }
-    return TextTable([["node", "fault", "state", "used", "on time"]] + cells) { $0 < 3 ? .left : .right }
+    return TextTable([["node", "fault", "state", "weight", "on time"]] + cells) { $0 < 3 ? .left : .right }
   }
 
   private func state(of row: Row) -> String {

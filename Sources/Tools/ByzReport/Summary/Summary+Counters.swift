@@ -23,14 +23,14 @@ extension RunSummary {
 }
 
 extension RunSummary.Node {
-  /// An honest server's result. For other nodes, how often their vectors were used, and what they forged from.
+  /// An honest server's result. For other nodes, how much their vectors counted, and what they forged from.
   var metricTexts: [String] {
     let isServer = NodeID(id)?.role == .server
     if isServer && fault == nil { return Array(Evaluation.texts(accuracy: accuracy, loss: loss).prefix(1)) }
     let admission = arrived.map {
       isServer ? "its models were in \(percent($0)) of the workers' quorums" : "arrived in time in \(percent($0))"
     }
-    return [selected.map { "used in \(percent($0)) of the steps" }, admission, forged?.text].compactMap(\.self)
+    return [weight.map { "a mean weight of \(weightText($0))" }, admission, forged?.text].compactMap(\.self)
   }
 
   /// For example `worker-2 rejected 31 models of server-4: 31 Lipschitz (1.8 times the bound on average)`.

@@ -70,13 +70,16 @@ extension RunSummary {
     }.joined(separator: "\n")
   }
 
+  /// The default rule gives even a crude attacker about this much.
+  private static let negligibleWeight = 0.05
+
   /// What it means that the rule has used workers with an injected attack; nil if it has used none.
   private func acceptedAttackersLine(in topology: Topology) -> String? {
     let attackers = workers.compactMap { worker -> NodeID? in
       guard let id = NodeID(worker.id), let fault = topology.faults[id] else { return nil }
       // It may have been used only in the steps before and after its attack.
       let honestShare = 1 - fault.forgedShare(of: steps)
-      return (worker.selected ?? 0) > honestShare ? id : nil
+      return (worker.selected ?? 0) > honestShare + Self.negligibleWeight ? id : nil
     }
     // A rule in Python does not say which workers it has used.
     if attackers.isEmpty || topology.protocolConfiguration.hasCustomRule { return nil }
