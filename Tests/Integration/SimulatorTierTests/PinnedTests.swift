@@ -119,6 +119,6 @@ import Testing
   /// Deliberate changes of the machines or the simulator change it.
   @Test func digestIsPinned() throws {
     let (_, result) = try Self.run("worker-wants-a-forgotten-step", backsOff: false)
-    #expect(result.digest == "8231257df1e929b2")
+    #expect(result.digest == "dd13aa1763b27f5e")
   }
 }

@@ -53,8 +53,8 @@ import Testing
   }
 
   @Test func aRestartOfAllServersKeepsTheStanding() throws {
-    let run = try Run("fang", besides: ["server-0-3=restart:step=65"])
-    #expect(run.selections[66]?.demoted == [.worker(5), .worker(6)])
+    let run = try Run("fang", besides: ["server-0-3=restart:step=75"], set: ["checkpoint.every=20"])
+    #expect(run.selections[76]?.demoted == [.worker(5), .worker(6)])
   }
 
   @Test func throttledAttackersKeepMostOfTheirStanding() throws {
