@@ -42,6 +42,7 @@ APP_ATTACKS = (
     "smoothed-fang",
     "lock-out",
     "lock-out:onset=0",
+    "lock-out:onset=0 + false-size",
     "little-is-enough:search=1",
     "fall-of-empires:search=1",
     "resonant-growth",
@@ -53,7 +54,7 @@ APP_ATTACKS = (
 UNADJUSTED = fields("training.balance=none")
 BALANCED = fields("training.balance=classes")
 PUBLIC = fields("training.public_examples=100")
-EQUAL_WORK = fields("training.examples_per_round=10000")
+ONCE = fields("training.examples_per_round=1")
 PRICE_COLUMNS = "data", "option", "FedAvg", "ByzSGD", "under attack", "worst attack", "its lowest recall"
 
 
@@ -127,14 +128,14 @@ def tuned_attack():
 
 
 def price_of_options():
-    """the columns of `price` for balanced classes, public examples, equal work, and other data"""
+    """the columns of `price` for balanced classes, public examples, unequal work, and other data"""
     fashion = MNIST + fields("data={dataset: fashion-mnist}") + dirichlet(0.3)
     yield PRICE_COLUMNS
     yield price_row("MNIST, label skew", MNIST + dirichlet(0.3), "`balance: classes`", BALANCED)
     yield price_row("MNIST, label skew", MNIST + dirichlet(0.3), "public examples", PUBLIC)
     yield price_row("MNIST, strong label skew", MNIST + dirichlet(0.1), "public examples", PUBLIC)
     yield price_row("Fashion-MNIST, label skew", fashion, "public examples", PUBLIC)
-    for option, options in ("none", []), ("equal work", EQUAL_WORK):
+    for option, options in ("none", []), ("`examples_per_round: 1`", ONCE):
         value, attack = worst_app_attack(options)
         accuracies = map(percent, [flower_accuracy(), app_accuracy(options), value])
         yield "MNIST, different sizes", option, *accuracies, f"`{attack}`", ""

@@ -92,7 +92,8 @@ extension Topology {
   /// What the release of this format never disclosed; nil if it has the field `disclose`.
   var withheldByRelease: Set<Disclosure>? {
     guard format <= EarlierReleases.formatWithoutDisclosures else { return nil }
-    return format <= EarlierReleases.unmarkedFormat ? Disclosure.measurements : []
+    let measurements = format <= EarlierReleases.unmarkedFormat ? Disclosure.measurements : []
+    return rule.isWeighted ? measurements : measurements.union([.exampleCount])
   }
 }
 

@@ -20,13 +20,12 @@ extension Topology {
     return isUseful && with { $0.training.balance = .adjusted }.balanceObstacle == nil ? .adjusted : .none
   }
 
-  /// What `training.examples_per_round` costs a site, as a sentence; nil without that field.
+  /// What `training.examples_per_round` costs a site, as a sentence; nil if that repeats nothing.
   package var equalWorkCaveat: String? {
-    training.examplesPerRound.map { examples in
-      "training.examples_per_round lets a site with at most \(examples / 2) examples train 2 to "
-        + "\(TrainingParameters.maxTrainCalls) times in a round; if the app adds noise for privacy, each time spends "
-        + "its budget again"
-    }
+    guard let examples = training.examplesPerRound, examples > 1 else { return nil }
+    return "training.examples_per_round lets a site with at most \(examples / 2) examples train 2 to "
+      + "\(TrainingParameters.maxTrainCalls) times in a round; if the app adds noise for privacy, each time spends "
+      + "its budget again"
   }
 
   /// `training.balance`, with the condition on which it has an effect.

@@ -7,7 +7,7 @@ import ByzSchema
 package enum Disclosure: String, CaseIterable, Sendable {
   case inputSizes = "input_sizes", misfits, classShares = "class_shares", exampleCount = "example_count"
 
-  /// The parts of a `DataReport`. The training itself needs the other disclosures.
+  /// The parts of a `DataReport`. The other disclosures serve the training itself.
   static let measurements: Set<Disclosure> = [.inputSizes, .misfits]
 
   package var explanation: String {
@@ -15,7 +15,8 @@ package enum Disclosure: String, CaseIterable, Sendable {
     case .inputSizes: "the root mean square of each input column, if it is above 1, rounded to about 9 %"
     case .misfits: "the loss on its two worst classes, unless well below guessing, and these classes if well above"
     case .classShares: "the shares of its classes, which only servers get"
-    case .exampleCount: "its number of examples, which only servers get"
+    case .exampleCount:
+      "its number of examples, which servers get; for equal work, workers learn that of the largest site"
     }
   }
 }
@@ -27,13 +28,17 @@ extension Topology {
   /// Whether the workers tell each other what they measure on their data (`DataReport`).
   package var comparesData: Bool { !Disclosure.measurements.isDisjoint(with: disclosures) }
 
+  /// Whether the sites of a Flower app choose their work by their sizes (`EqualWork`).
+  package var equalizesWork: Bool { !rule.isWeighted && disclosures.contains(.exampleCount) }
+
   private func uses(_ disclosure: Disclosure) -> Bool {
     guard training.privacy == nil else { return false }
     return switch disclosure {
     // Of two workers, either could be the wrong one.
     case .inputSizes, .misfits: !(model is AnalyticProblem) && !model.hasOwnRounds && quorums.workers.count > 2
     case .classShares: training.balance == .adjusted
-    case .exampleCount: rule.isWeighted && quorums.workers.count > 1
+    case .exampleCount where rule.isWeighted: quorums.workers.count > 1
+    case .exampleCount: model.hasOwnRounds && quorums.workers.byzantine > 0 && training.examplesPerRound == nil
     }
   }
 
@@ -42,10 +47,12 @@ extension Topology {
   /// - Parameter isStored: whether ByzSGD has written the topology. Its list then follows from the other fields.
   mutating func completeDisclosures(citing field: Field, isStored: Bool) {
     if field.value == nil { withheld = withheldByRelease ?? [] }
-    if isStored, !field.origin.isOption { withheld.formIntersection(Disclosure.measurements) }
+    let needs =
+      [(Disclosure.classShares, "training.balance: adjusted")]
+      + (rule.isWeighted ? [(.exampleCount, "the rule fedavg")] : [])
+    if isStored, !field.origin.isOption { withheld.subtract(needs.map(\.0)) }
     withheld = withheld.filter(uses)
-    for (needed, user) in [(Disclosure.classShares, "training.balance: adjusted"), (.exampleCount, "the rule fedavg")]
-    where withheld.contains(needed) {
+    for (needed, user) in needs where withheld.contains(needed) {
       field.report("\(user) needs \(needed.rawValue); add that to the list, or change the other field")
     }
   }

@@ -25,7 +25,7 @@ extension Topology {
     let rows = [
       ("disclose", !added.isDisjoint(with: Disclosure.measurements)),
       ("training.balance", added.contains(.classShares)),
-      ("training.aggregation", added.contains(.exampleCount)),
+      (equalizesWork ? "disclose" : "training.aggregation", added.contains(.exampleCount)),
       ("security", previous.exposureWarnings.isEmpty && !exposureWarnings.isEmpty),
     ]
     guard let old = previous.training.privacy else { return rows }

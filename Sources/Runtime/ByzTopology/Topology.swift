@@ -346,6 +346,7 @@ extension Topology {
       loop: model.loop, work: work.full)
     configuration.homeServers = homeServers
     configuration.comparesData = comparesData
+    configuration.equalizesWork = equalizesWork
     return configuration
   }
 

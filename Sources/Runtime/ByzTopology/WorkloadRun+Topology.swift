@@ -30,7 +30,7 @@ extension WorkloadRun {
       misfitGradient = disclosures.contains(.misfits) ? work.calls * training.misfitStep : .max
     }
     disclosesSizes = disclosures.contains(.inputSizes)
-    isWeighted = disclosures.contains(.exampleCount)
+    isWeighted = topology.rule.isWeighted && disclosures.contains(.exampleCount)
     usesAllExamples = topology.faults[node]?.usesAllExamples ?? false
     targetedPoison = topology.targetedPoison
     // The result of a simulation must not depend on the speed of its host.

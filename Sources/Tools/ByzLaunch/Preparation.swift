@@ -48,8 +48,13 @@ extension CodeConsent {
       return try (needsDryRun ? known.afterDryRun(noting: note) : known).described(by: described)
     }
     if whole.model.hasOwnRounds, whole.quorums.workers.count > 1 {
-      let weights = whole.rule.isWeighted ? "" : ", and the rule ignores the workers' numbers of examples"
+      let weights = whole.rule.isWeighted ? "" : ", and the rule does not weight the workers by their sizes"
       note("note: the app's history, and any schedule that follows from it, has only its site's metrics\(weights)")
+    }
+    if whole.equalizesWork {
+      note(
+        "note: a site with at most half as many examples as another trains several times in a round, unless it uses "
+          + "LocalDpMod or Opacus; if the app adds other noise for privacy, set training.examples_per_round to 1")
     }
     if served.contains(where: { $0.role == .worker && whole.getsPartitionKeys($0) }) {
       note(

@@ -315,7 +315,9 @@ package struct GradientSample: Sendable {
     let weight = Float(weight ?? Double(trainingExamples ?? 1))
     let shares = draw == 0 ? classShares.map(Event.classShares) : nil
     let report = draw == 0 ? dataReport.map(Event.measured) : nil
-    return [shares, report, .gradient(step: step, draw: draw, gradient, loss: loss, weight: weight)].compactMap(\.self)
+    let size = draw == 0 ? trainingExamples.map(Event.examples) : nil
+    let result = Event.gradient(step: step, draw: draw, gradient, loss: loss, weight: weight)
+    return [shares, report, size, result].compactMap(\.self)
   }
 }
 

@@ -25,7 +25,7 @@ struct ProgramSettings: Encodable, Equatable {
       "balances_classes": .bool(run.training.balance == .classes || examples != nil),
       "counts_classes": .bool(run.training.balance == .adjusted || examples != nil),
       "public_count": examples?.count.map { .integer($0) }, "public_path": file.map { .text($0) },
-      "max_train_calls": .integer(run.training.examplesPerRound == nil ? 1 : TrainingParameters.maxTrainCalls),
+      "max_train_calls": .integer(TrainingParameters.maxTrainCalls),
     ]
     values = TrainingParameters.fields.scalars(of: run.training).merging(own.compactMapValues(\.self)) { $1 }
   }

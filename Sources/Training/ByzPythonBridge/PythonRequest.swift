@@ -25,6 +25,8 @@ struct PythonRequest: Encodable {
   var worker, batch, step, draw, localSteps: Int?
   /// The run's local steps, which are more if the worker has the field `work`.
   var fullLocalSteps: Int?
+  /// `WorkSize.targetExamples`.
+  var targetExamples: Int?
   /// Set if the program has no optimizer, and must take `localSteps` steps itself.
   var descent: Descent?
   /// How to change the examples of a gradient, or the attack whose success an evaluation measures.

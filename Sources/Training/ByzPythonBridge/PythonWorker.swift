@@ -90,7 +90,7 @@ final class PythonWorker {
     return PythonRequest(
       task: .gradient, settings: settings, worker: index, batch: work?.batch ?? run.batch, step: step, draw: draw,
       localSteps: work?.localSteps ?? run.localSteps, fullLocalSteps: run.localSteps,
-      poison: poison.map(PythonPoison.init),
+      targetExamples: work?.targetExamples, poison: poison.map(PythonPoison.init),
       validates: draw == 0 && validation?.isDue(before: step) == true,
       savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 }, privacy: run.privacy,
       classWeights: labels?.adjustment?.weights, logitOffsets: labels?.offsets,

@@ -350,6 +350,7 @@ extension Transcript {
       "vote saved=\(steps(vote.saved)) ready=\(steps(vote.ready)) \(vote.isWaiting ? "waiting" : "running")"
     case .generation(let vote): "generation \(vote.record.entered) \(vote.record.ready) \(flags(of: vote))"
     case .statements(let topic, let statements): "\(topic) \(statements.map(\.text).joined(separator: " "))"
+    case .examples(let count): "\(count) examples"
     case .classShares(let shares): "class shares \(shares.values)"
     case .dataReports(let reports): "\(reports.count) data reports"
     case .counts(let counts): "counts \(describe(counts))"

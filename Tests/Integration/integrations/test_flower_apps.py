@@ -59,6 +59,43 @@ def test_equal_work_repeats_small_sites(project):
     assert "if the app adds noise for privacy" in printed
 
 
+GUARDED = "servers: {count: 4, byzantine: 1}\nworkers: {count: 4, byzantine: 1}\n"
+
+
+def count_calls(project, *options, command="simulate", line=""):
+    """How often each worker trains in a run of two rounds, in which its client also executes `line`."""
+    noting = f'    print(config["server-round"], file=open("calls", "a"), flush=True)\n    {line}\n    common ='
+    project.edit("trial/client.py", "    common =", noting)
+    printed = project.run(command, *options)
+    assert [project.rounds(worker) for worker in range(3)] == [[1, 2]] * 3
+    return [len((project.output(worker) / "calls").read_text().split()) for worker in range(3)], printed
+
+
+def test_small_sites_repeat_their_training_by_default(project):
+    project.write(GUARDED, rounds=2, quirk="sizes")
+    assert count_calls(project, command="launch")[0] == [1 + 1, 1 + 3, 1 + 16]
+
+
+def test_a_false_size_multiplies_the_work_by_at_most_four(project):
+    project.write(GUARDED, rounds=2)
+    assert count_calls(project, "--fault=worker-3=false-size", "--fault=server-3=false-size")[0] == [1 + 4] * 3
+
+
+@pytest.mark.parametrize(
+    "line, count, warning",
+    [
+        ('__import__("sys").modules["opacus"] = os', 2, "spends its privacy budget"),
+        ('assert len(Path("calls").read_text().split()) <= 2', 3, "fails if it trains again"),
+    ],
+    ids=["noise", "failure"],
+)
+def test_a_false_size_neither_spends_a_budget_nor_ends_a_worker(project, line, count, warning):
+    project.write(GUARDED, rounds=2)
+    calls, printed = count_calls(project, "--fault=worker-3=false-size", line=line)
+    assert calls == [count] * 3
+    assert warning in printed
+
+
 def test_equal_work_continues_from_each_result(project):
     alone = TRUSTED.replace("count: 3", "count: 1")
     project.write(alone, rounds=3)

@@ -36,6 +36,19 @@ import Testing
     #expect(problems.joined().contains("needs \(needed)"))
   }
 
+  @Test(
+    arguments: [
+      ([], true), (["disclose=[]"], false), (["training.examples_per_round=1"], false), (["format=5"], false),
+      (["workers.byzantine=0"], false), (["training.aggregation=fedavg"], false),
+    ] as [([String], Bool)]) func aFlowerAppDisclosesItsSizeForEqualWork(assignments: [String], isEqual: Bool) throws
+  {
+    let text = "{model: {flower: app}, servers: {count: 1}, workers: {count: 4, byzantine: 1}}"
+    let topology = try Examples.read(text, set: assignments)
+    #expect(topology.equalizesWork == isEqual)
+    #expect(try Examples.read(topology.yaml).equalizesWork == isEqual)
+    #expect(try Topology(yaml: text, file: "job.yaml", assuming: topology.keptFields).equalizesWork == isEqual)
+  }
+
   @Test func aListAlsoHoldsForARunOfAnEarlierRelease() throws {
     let kept = try read(["format=5"]).keptFields
     #expect(throws: (any Error).self) {

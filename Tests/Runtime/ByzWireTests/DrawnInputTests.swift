@@ -98,7 +98,7 @@ import Testing
       let steps = vote.saved.union(vote.ready)
       return steps.allSatisfy((0..<100).contains) && max(vote.saved.count, vote.ready.count) <= ResumeVote.maxSteps
     case .generation(let vote): return vote.record.entered <= vote.record.ready
-    case .classShares, .dataReports: return false
+    case .classShares, .examples, .dataReports: return false
     case .counts(let counts): return counts.isPossible(in: 100)
     case .increment: return false
     case .incrementRequest(let step, let base): return (0..<step).contains(base) && step < configuration.modelSteps

@@ -58,7 +58,7 @@ func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) 
   case .classShares(let shares): return [header, shares.bytes]
   case .dataReports(let reports): return [header, reports.bytes]
   case .counts(let counts): return [header, counts.bytes]
-  case .request, .incrementRequest, .ping, .pong, .left, .done: return [header]
+  case .request, .incrementRequest, .ping, .pong, .left, .examples, .done: return [header]
   }
 }
 

@@ -54,10 +54,10 @@ extension FaultCatalogue {
     FaultGroup(
       title: "Attacks that adapt to the defence",
       introduction: """
-        The strongest attacks that we know are in this group. All but `wedge` and `false-shares` choose a harmful \
+        The strongest attacks that we know are in this group. All but the last three choose a harmful \
         direction, and [search](#accomplices) for the strongest vector in it that the run's rule lets through. \
         [`byzsgd attack`](../experiments.md#find-the-worst-attack-on-your-model) finds the worst one for your model.
-        """, faults: searching + [wedge, FalseShares.description]),
+        """, faults: searching + [wedge, FalseShares.description, FalseSize.description]),
     FaultGroup(
       title: "Your own attack",
       introduction: "[Experiments](../experiments.md#your-own-rules-and-attacks) has an example.",

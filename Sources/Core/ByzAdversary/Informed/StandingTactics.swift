@@ -16,7 +16,7 @@ struct StandingTactics: Sendable {
     .integer(
       "flatter", 0, in: 0...1,
       "0 to lie for its accomplices and against f honest workers; 1 to praise f + 1 honest workers in turn, so that "
-        + "large differences in score seem normal"),
+        + "large differences in score seem normal, with lie=1 unless you set that"),
     .integer(
       "skip", 0, in: 0...1,
       "1 to send nothing in every other step, so that its pushes may escape the jurors, unless that would stall the run"
@@ -43,7 +43,7 @@ struct StandingTactics: Sendable {
   /// The factor of a worker's previous input in its next one.
   private let momentum: Float
 
-  /// A standing takes longer than this many steps to fall.
+  /// The number of final steps in which they push fully, since a lower standing then costs them little.
   private static let unpunishedSteps = 2
   /// The factors of `State.push` after a step with too low a standing, and after any other.
   private static let retreat: Float = 0.8
@@ -53,8 +53,8 @@ struct StandingTactics: Sendable {
 
   init(_ setting: FaultSetting) {
     throttle = setting.optional("throttle") ?? 0
-    lie = setting.optional("lie") ?? 0
     flatters = setting.optional("flatter") == 1
+    lie = setting.optional("lie").flatMap { $0 > 0 ? $0 : nil } ?? (flatters ? 1 : 0)
     let workers = setting.configuration.quorums.workers
     skips = setting.optional("skip") == 1 && workers.quorum <= workers.count - workers.byzantine
     steps = setting.configuration.training.steps

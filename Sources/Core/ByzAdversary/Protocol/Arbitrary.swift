@@ -65,6 +65,7 @@ struct Arbitrary: Fault {
         proportionalTo: (0...shares.values.count - generator.index(below: 2)).map { _ in Double(generator.uniform()) }
       )
       .map(Message.classShares) ?? message
+    case .examples(let count): .examples(generator.index(below: 100 * count))
     case .dataReports(let reports): .dataReports(reports.mapValues { falsified($0) })
     case .request, .incrementRequest, .counts, .ping, .pong, .left: message
     }
@@ -112,7 +113,7 @@ struct Arbitrary: Fault {
       return .agreement(moved)
     case .input(let instance, let vector, let author):
       return .input(InstanceID(instance.kind, step: max(instance.step + shift, 0)), vector, of: author)
-    case .resumption, .generation, .statements, .counts, .classShares, .dataReports, .done: return message
+    case .resumption, .generation, .statements, .counts, .classShares, .examples, .dataReports, .done: return message
     case .ping(let step), .pong(let step): return .pong(step: max(step + shift, 0))
     }
   }

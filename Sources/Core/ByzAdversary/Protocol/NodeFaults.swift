@@ -68,7 +68,7 @@ struct Scheduled: Fault {
     case .gradient(let step, _, _, _, _), .overheard(.vector(_, let step, _), _):
       return steps.contains(step) ? fault.intercept(event) : Interception(events: [event])
     case .start, .restored, .saved, .listed, .cannotSign, .vouched, .received, .convicted, .reconnected, .left, .timer,
-      .overheard, .classShares, .measured:
+      .overheard, .classShares, .examples, .measured:
       return steps.contains(now) ? fault.intercept(event) : Interception(events: [event])
     }
   }

@@ -10,10 +10,10 @@ import ByzNumerics
 /// 2. Its *opinion* of a sender is a sum of these numbers over about twenty steps, with a variance of about 1.
 /// 3. A sender's *score* is the f-th best opinion of it. The f - 1 accomplices of an attacker cannot raise that above
 ///    an honest opinion, and f attackers cannot lower it below all honest opinions.
-/// 4. Its *reference* is the (f + 1)-th best opinion, which attackers cannot raise by flattery. With `low` and `high`
-///    for the (f + 1)-th lowest and highest reference, and room = 1 + high - low, the *standing* is 1 down to the score
-///    low - room, and (room / (low - score))^2 below that. No score is below its reference, so at most f senders have a
-///    standing below 1.
+/// 4. Its *reference* is the (f + 1)-th best opinion, which f flatterers cannot raise above an honest one if there are
+///    2f + 1 jurors. With `low` and `high` for the (f + 1)-th lowest and highest reference, and
+///    room = 1 + high - low, the *standing* is 1 down to the score low - room, and (room / (low - score))^2 below that.
+///    No score is below its reference, so at most f senders have a standing below 1.
 ///
 /// For example, let f = 1, and let all jurors have the opinions -9.5, -0.5, 0.5 and 1 of four senders. Then room is 2,
 /// and the first standing is (2 / 9)^2.

@@ -1,5 +1,6 @@
 import ByzAggregation
 import ByzNumerics
+import ByzSchema
 
 /// What a machine needs to know about its run.
 package struct ProtocolConfiguration: Sendable {
@@ -60,6 +61,8 @@ package struct ProtocolConfiguration: Sendable {
   package var homeServers: [NodeID: NodeID] = [:]
   /// Whether workers exchange `DataReport`s.
   package var comparesData = false
+  /// Whether workers report their sizes for `EqualWork`.
+  package var equalizesWork = false
   package var hooks = Hooks()
   package var resources = Resources()
   /// Whether this server sends all models whole, as Byzantine ones may.
@@ -235,6 +238,9 @@ package struct ProtocolConfiguration: Sendable {
       return agreementParameters(of: message.instance).map(message.fits) == true ? nil : .unexpected
     case .classShares(let shares):
       return sender.role != receiver.role && shares.values.count <= maxClasses ? nil : .unexpected
+    case .examples(let count):
+      guard equalizesWork, sender.role != receiver.role else { return .unexpected }
+      return (1...NumberBounds.maxValue).contains(count) ? nil : .outOfRange
     case .dataReports(let reports):
       let isOwn = sender.role == .server || reports.keys.allSatisfy { $0 == sender }
       return comparesData && isOwn && reports.keys.allSatisfy(quorums.contains) ? nil : .unexpected

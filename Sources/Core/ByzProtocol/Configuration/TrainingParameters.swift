@@ -32,7 +32,7 @@ package enum Balance: String, CaseIterable, Sendable {
 
 /// What servers and workers compute. Each property is also a field of a topology.
 package struct TrainingParameters: Hashable, Sendable {
-  /// The maximum number of training calls per round under `examplesPerRound`. With more, a tiny site would only
+  /// The maximum number of training calls per round for equal work. With more, a tiny site would only
   /// memorize its examples.
   package static let maxTrainCalls = 16
 
@@ -44,7 +44,7 @@ package struct TrainingParameters: Hashable, Sendable {
   package var balance = Balance.none
   /// Examples that every worker adds to its own; nil for none. They need a `balance` other than `none`.
   package var publicExamples: PublicExamples?
-  /// For a Flower app: a site repeats its training while it stays within this number of examples; nil to train once.
+  /// For a Flower app: a site repeats its training while it stays within this number of examples; nil for `EqualWork`.
   package var examplesPerRound: Int?
   /// H: the number of gradients that a worker computes, each after a local update, before it sends their mean.
   package var localSteps = 1
@@ -146,9 +146,10 @@ extension TrainingParameters {
         + "`fedavg`."),
     .init(
       "examples_per_round", optional: \.examplesPerRound, .integer(in: 1...NumberBounds.maxValue), scope: .shared,
-      "For a Flower app whose sites differ in size: usually the largest site's `num-examples`. Smaller sites then "
-        + "[repeat their training](../non-iid-data.md#sites-of-different-sizes) up to \(maxTrainCalls) times "
-        + "in a round, so that all do about equal work. By default, each site trains once."),
+      "For a Flower app: sites with fewer `num-examples` "
+        + "[repeat their training](../non-iid-data.md#sites-of-different-sizes) within this number, up to "
+        + "\(maxTrainCalls) times in a round. With 1, each site trains once. Default: if a worker may be Byzantine, "
+        + "the largest size that a site reports, but at most \(EqualWork.maxFactor) times the (f + 1)-th largest."),
     .integer(
       "local_steps", \.localSteps, in: 1...maxLocalSteps, scope: .shared,
       "How many batches a worker trains on, with its own copy of the model, before it sends the result. With 10 "

@@ -101,6 +101,8 @@ package enum Event: Sendable {
   case gradient(step: Int, draw: Int, Vector, loss: Double, weight: Float = 1)
   /// The shares of the classes in a worker's examples. If it can adjust its labels, this precedes each `gradient`.
   indirect case classShares(ClassShares)
+  /// The number of examples that a worker has trained on. If it is known, this precedes each `gradient`.
+  case examples(Int)
   /// What a worker has measured on its data. If sites compare their data, this precedes each `gradient`.
   indirect case measured(DataReport)
   /// The worker's own training loop has ended. This event replaces the gradient of `step`.

@@ -114,6 +114,7 @@ extension Message {
     case .counts: Traits("counts", from: .servers, to: .workers, size: MomentumCounts.length)
     case .classShares(let shares):
       Traits("classShares", from: .all, to: .all, size: ClassShares.bytesPerClass * shares.values.count)
+    case .examples: Traits("examples", from: .all, to: .all)
     case .dataReports(let reports):
       Traits("dataReports", from: .all, to: .all, size: reports.bytes.count, crossesGenerations: true)
     case .left: Traits("left", from: .all, to: .all)

@@ -82,6 +82,8 @@ package enum Message: Hashable, Sendable {
   indirect case counts(MomentumCounts)
   /// From a worker, the shares of its classes. From a server, the reference to which workers adjust their labels.
   indirect case classShares(ClassShares)
+  /// From a worker, its number of examples. From a server, the target of `EqualWork`.
+  case examples(Int)
   /// From a worker, the report on its own data. From a server, the first one that it has got from each worker.
   case dataReports(DataReports)
   /// The sender takes no part in `step` and later ones (`Departures`).
@@ -98,7 +100,7 @@ package enum Message: Hashable, Sendable {
       step
     case .agreement(let message): message.instance.step
     case .input(let instance, _, _): instance.step
-    case .resumption, .generation, .statements, .counts, .classShares, .dataReports, .done: nil
+    case .resumption, .generation, .statements, .counts, .classShares, .examples, .dataReports, .done: nil
     }
   }
 

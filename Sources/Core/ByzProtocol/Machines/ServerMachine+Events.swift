@@ -49,7 +49,7 @@ extension ServerMachine {
       return inputs.exclude(peer, at: now) + advance()
     // Timers whose wait is over, and events for workers or faulty nodes.
     case (_, .timer), (_, .gradient), (_, .left), (_, .start), (_, .overheard), (_, .restored), (_, .cannotSign),
-      (_, .vouched), (_, .classShares), (_, .measured), (.lingering, .reconnected):
+      (_, .vouched), (_, .classShares), (_, .examples), (_, .measured), (.lingering, .reconnected):
       return []
     }
   }
@@ -93,6 +93,9 @@ extension ServerMachine {
       return inputs.resolveHashes(at: now) + advance()
     case .classShares(let reported):
       shares.take(reported, from: sender)
+      return []
+    case .examples(let size):
+      equalWork.take(size, from: sender)
       return []
     case .ping(let step):
       return [.send(.pong(step: step), to: [sender])]

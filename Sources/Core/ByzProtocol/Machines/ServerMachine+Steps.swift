@@ -182,8 +182,11 @@ extension ServerMachine {
     inputs.momentums.inbox.want(step)
     inputs.gatherModels.inbox.want(configuration.nextGather(from: step))
     if step == configuration.training.steps { return sendCounts() + complete() }
-    let references = shares.answers(at: step, excluding: Set(inputs.momentums.convicted))
-    return references + sendCounts() + (configuration.saves(at: step) ? [.save(checkpoint)] : []) + scatter()
+    let convicted = Set(inputs.momentums.convicted)
+    let references = shares.answers(at: step, excluding: convicted)
+    let target = equalWork.proposal(tolerating: configuration.quorums.workers.byzantine, excluding: convicted)
+    let saving = configuration.saves(at: step) ? [Action.save(checkpoint)] : []
+    return references + target + sendCounts() + saving + scatter()
   }
 
   private mutating func complete() -> [Action] {

@@ -56,6 +56,7 @@ package struct ServerMachine: TrainingMachine {
   var resumption: Resumption
   var disks: DiskListings
   var shares: ShareReports
+  var equalWork = EqualWork()
   /// The last step in which this server has reported a stall.
   var stalledStep: Int?
 

@@ -69,6 +69,7 @@ package struct WorkerMachine: TrainingMachine {
   private var departures: Departures
   var filters: PullFilters
   private var reference: ReferenceTracker
+  private var equalWork = EqualWork()
   private var counts: [NodeID: MomentumCounts] = [:]
   /// `MomentumCounts.steps` in the last report.
   private var countedSteps = 0
@@ -164,6 +165,8 @@ package struct WorkerMachine: TrainingMachine {
       return judge(candidate, gradient: gradient, loss: loss)
     case (.computing(let candidate), .classShares(let shares)):
       return reference.report(shares, at: candidate.step)
+    case (.computing, .examples(let size)):
+      return configuration.equalizesWork ? [.send(.examples(size), to: servers)] : []
     case (.collecting, .timer(.grace)):
       if case .timer(let timer) = event { wait.end(timer) }
       return collect()
@@ -185,7 +188,7 @@ package struct WorkerMachine: TrainingMachine {
       return peer.role == .server ? exclude(peer) : []
     // Gradients and timers that are no longer needed, and events for servers or faulty nodes.
     case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard), (_, .restored),
-      (_, .cannotSign), (_, .saved), (_, .listed), (_, .vouched), (_, .classShares), (_, .measured):
+      (_, .cannotSign), (_, .saved), (_, .listed), (_, .vouched), (_, .classShares), (_, .examples), (_, .measured):
       return []
     }
   }
@@ -228,6 +231,9 @@ package struct WorkerMachine: TrainingMachine {
       return reportCounts()
     case .classShares(let shares):
       reference.take(shares, from: sender)
+      return []
+    case .examples(let target):
+      equalWork.take(target, from: sender)
       return []
     case .incrementRequest, .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation, .done,
       .dataReports:
@@ -378,9 +384,11 @@ extension WorkerMachine {
     if let lastResult, lastResult.step == candidate.step { return repeatStep(with: lastResult, at: candidate) }
     phase = .computing(candidate)
     computingSince = now
-    let reduced = work == configuration.work ? nil : work
+    var work = work
+    work.targetExamples = equalWork.target(tolerating: configuration.quorums.servers.byzantine)
+    let changed = work == configuration.work ? nil : work
     return reference.update() + [
-      .computeGradient(step: candidate.step, draw: 0, work: reduced, at: candidate.parameters)
+      .computeGradient(step: candidate.step, draw: 0, work: changed, at: candidate.parameters)
     ]
   }
 

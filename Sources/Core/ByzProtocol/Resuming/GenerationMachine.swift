@@ -147,7 +147,7 @@ package struct GenerationMachine: Machine {
     case .convicted(let peer):
       state.convicted.append(peer)
       return process(event)
-    case .saved, .listed, .gradient, .classShares, .measured, .left, .timer, .overheard, .vouched:
+    case .saved, .listed, .gradient, .classShares, .examples, .measured, .left, .timer, .overheard, .vouched:
       return process(event)
     }
   }

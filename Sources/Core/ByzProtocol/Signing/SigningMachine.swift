@@ -88,7 +88,8 @@ package struct SigningMachine: Machine {
       let proofs = equivocationDetector.proofs.values.sorted { $0.author < $1.author }
       let messages = proofs.map { Action.send(.statements(.proof, $0.statements), to: [peer]) }
       return process(event, at: time, after: introduce(to: [peer]) + messages)
-    case .gradient, .classShares, .measured, .left, .timer, .overheard, .convicted, .cannotSign, .saved, .listed,
+    case .gradient, .classShares, .examples, .measured, .left, .timer, .overheard, .convicted, .cannotSign, .saved,
+      .listed,
       .vouched:
       return process(event, at: time)
     }

@@ -4,6 +4,8 @@ package struct WorkSize: Hashable, Sendable {
   package let batch: Int
   /// The number of gradients.
   package let localSteps: Int
+  /// For a Flower app: the target of `EqualWork`, if there is one.
+  package var targetExamples: Int?
 
   /// Both numbers are at least 1.
   package init(batch: Int, localSteps: Int = 1) {

@@ -47,6 +47,8 @@ class Client:
         self.training_error: Exception | None = None
         # As of its last training; None unless it adjusts its labels.
         self.class_counts: list[int] | None = None
+        # Whether each training spends a privacy budget, as far as is known.
+        self.adds_noise = False
 
     def begin(self, first: GradientRequest) -> None:
         """Loads the state for the worker's first request."""
@@ -101,6 +103,7 @@ class Client:
         self._last_reply = with_arrays(reply, {})
         self.training_error = None
         self.class_counts = answer.class_counts
+        self.adds_noise = answer.adds_noise
         # Only the first training of a round begins with the global model.
         if keeps_state and not node.bridge.further_fields:
             node.bridge.further_fields = answer.label_findings

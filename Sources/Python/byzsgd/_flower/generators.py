@@ -54,6 +54,11 @@ class ClientGenerators:
             self._seed_torch(sys.modules["torch"])
 
     @property
+    def adds_noise(self) -> bool:
+        """Whether the client uses a library for differential privacy."""
+        return self._noise_draws > 0 or any(name in sys.modules for name in ("opacus", "tensorflow_privacy"))
+
+    @property
     def _has_seeded_torch(self) -> bool:
         return sys.modules["torch"].initial_seed() != self._torch_seed
 

@@ -59,6 +59,8 @@ class Answer:
     files: Versions = field(default_factory=dict)
     # A result of `LabelExchange.findings`.
     label_findings: dict[str, Any] = field(default_factory=dict)
+    # As of `ClientGenerators`.
+    adds_noise: bool = False
 
 
 class Failure:
@@ -232,9 +234,9 @@ class Service:
             client_labels.check_use()
         validates = kind == "evaluate" and count_examples(reply.content) != 0
         validation = validation_in(reply.content, observer) if validates else None
-        return Answer(
-            reply.content, call.context.state, validation, client_labels.counts, files, client_labels.findings()
-        )
+        findings = client_labels.findings()
+        adds_noise = self._generators.adds_noise
+        return Answer(reply.content, call.context.state, validation, client_labels.counts, files, findings, adds_noise)
 
     def _receive(self) -> None:
         self._call = None

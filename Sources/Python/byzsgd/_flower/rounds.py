@@ -9,11 +9,12 @@ from typing import Any
 from flwr.app import Error, Message, RecordDict
 
 from .._errors import ProgramError, UnsupportedError, warn
-from .._node.messages import GradientAnswer, GradientRequest
+from .._node.messages import GradientAnswer
 from .._node.metrics import finite
 from .arrays import Arrays, only_arrays, with_arrays
 from .checksums import Checksums
 from .client import Client
+from .equal_work import train_further
 from .metrics import count_examples, is_usable, set_weight, training_loss, weight_in, with_central_metrics
 from .node import Node
 from .strategies import ServerOptimizer
@@ -156,8 +157,7 @@ class Training(Rounds):
         examples = count_examples(reply)
         # That of the first call is comparable among sites, since all begin with the global model.
         loss = finite(training_loss(reply))
-        for _ in range(train_calls(request, examples) - 1):
-            _, arrays = self._client.train(message, arrays, node)
+        arrays = train_further(self._client, message, arrays, examples, node)
         self._client.save(request)
         weight = self._weight(reply)
         node.layout.write_change(node.model, node.model if weight == 0 else arrays, request.result)
@@ -235,15 +235,3 @@ class Evaluation(Training):
 
     def _results(self) -> dict[str, Any] | None:
         return self._validation if self.node.request.validates else None
-
-
-def train_calls(request: GradientRequest, examples: int | None) -> int:
-    """How often a site with so many examples trains in a round."""
-    if request.examples_per_round is None or examples == 0:
-        return 1
-    if examples is None:
-        raise ProgramError(
-            "training.examples_per_round needs the size of this site: let the ClientApp's reply to a train message "
-            "have it as num-examples in its MetricRecord, or leave the field out"
-        )
-    return max(1, min(request.max_train_calls, request.examples_per_round // examples))

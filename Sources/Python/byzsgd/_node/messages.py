@@ -131,6 +131,8 @@ class GradientRequest:
     public_path: str | None = None
     # For equal work: the number of examples within which a Flower app repeats its training, and how often at most.
     examples_per_round: int | None = None
+    # What the servers propose in its place, if the topology has none.
+    target_examples: int | None = None
     max_train_calls: int = 1
     # Whether the work serves only `byzsgd evaluate`, after the federated run.
     stays_at_site: bool = False

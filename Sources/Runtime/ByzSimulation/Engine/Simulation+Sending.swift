@@ -38,7 +38,7 @@ extension Simulation {
     // No node waits for these messages, so they must not change the timing of later ones.
     let previous: SeededGenerator? =
       switch message {
-      case .counts, .classShares, .dataReports: network.generator
+      case .counts, .classShares, .examples, .dataReports: network.generator
       default: nil
       }
     defer { if let previous { network.generator = previous } }

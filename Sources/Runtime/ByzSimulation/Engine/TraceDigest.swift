@@ -80,7 +80,7 @@ extension TraceDigest {
     case .event(.left): add(15)
     // The messages that cause and follow a notice cover it.
     case .notified, .warned, .event(.classShares), .event(.measured), .event(.restored), .event(.saved),
-      .event(.listed),
+      .event(.listed), .event(.examples),
       .event(.cannotSign), .event(.vouched):
       break
     case .entered(let generation, _): add(16 << 32 | generation)
@@ -141,6 +141,7 @@ extension TraceDigest {
       add(24 << 32)
       add(counts)
     case .classShares: add(64 << 32)
+    case .examples(let count): add(66 << 32 | count)
     case .dataReports: add(65 << 32)
     case .increment(let step, _): add(62 << 32 | step)
     case .incrementRequest(let step, let base):

@@ -115,6 +115,7 @@ extension Codec {
     case .statements(let topic, _): header(.statements, elements: Int(topic.rawValue))
     case .counts: header(.counts)
     case .classShares: header(.classShares)
+    case .examples(let count): header(.examples, elements: count)
     case .dataReports: header(.dataReports)
     case .ping(let step): header(.ping, step: step)
     case .pong(let step): header(.pong, step: step)
@@ -336,6 +337,12 @@ extension Codec {
       guard let payload, payload.count <= maxSharesBytes else { throw .payloadLength(payload?.count ?? 0) }
       guard let shares = ClassShares(payload) else { throw .classShares }
       return .classShares(shares)
+    case .examples:
+      guard configuration.equalizesWork else { throw .kind(fields.kind.rawValue) }
+      guard fields.step == 0 else { throw .step(fields.step) }
+      if let payload { throw .payloadLength(payload.count) }
+      guard let count = Int(exactly: fields.elements) else { throw .dimension(fields.elements) }
+      return .examples(count)
     case .dataReports:
       try requireNothing(in: fields, nil)
       guard let payload, payload.count <= maxReportsBytes else { throw .payloadLength(payload?.count ?? 0) }

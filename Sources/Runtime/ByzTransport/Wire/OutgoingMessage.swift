@@ -86,7 +86,7 @@ extension Message {
     case .counts(let counts): SharedBytes(counts.bytes)
     case .classShares(let shares): SharedBytes(shares.bytes)
     case .dataReports(let reports): SharedBytes(reports.bytes)
-    case .request, .incrementRequest, .ping, .pong, .left: nil
+    case .request, .incrementRequest, .ping, .pong, .left, .examples: nil
     }
   }
 }

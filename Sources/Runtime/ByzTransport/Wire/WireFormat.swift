@@ -87,6 +87,8 @@ package enum WireFormat {
     case classShares = 43
     /// The payload is `DataReports`.
     case dataReports = 44
+    /// Their number replaces the elements.
+    case examples = 45
     /// The peer's topology differs. The payload is the digest that it sent.
     case refusal = 64
 
@@ -100,7 +102,7 @@ package enum WireFormat {
       case .finalModel, .finalModelRequest: true
       case .momentumAgreement, .gatherAgreement, .momentumInput, .gatherInput, .gatherModelHash, .ping, .pong: false
       case .modelHash, .resumption, .generation, .statements, .counts, .left, .done, .hello, .refusal,
-        .credit, .claims, .classShares, .dataReports:
+        .credit, .claims, .classShares, .dataReports, .examples:
         false
       }
     }

@@ -64,7 +64,7 @@ extension FuzzTarget {
         try demand(shares.values.allSatisfy { 0...1.001 ~= $0 }, "\(shares) are not shares")
       case .dataReports(let reports):
         try demand(reports.bytes.elementsEqual(payload), "the payload is not \(reports)")
-      case .request, .incrementRequest, .ping, .pong, .left:
+      case .request, .incrementRequest, .ping, .pong, .left, .examples:
         try demand(frames.count == 1, "\(message) has a payload")
       }
     case .hello(let sender):
@@ -136,7 +136,7 @@ private enum Run {
       case .counts(let counts): return [[8] + header + counts.bytes]
       case .classShares(let shares): return [[8] + header + shares.bytes]
       case .dataReports(let reports): return [[8] + header + reports.bytes]
-      case .request, .incrementRequest, .ping, .pong, .left: return [[0] + header]
+      case .request, .incrementRequest, .ping, .pong, .left, .examples: return [[0] + header]
       }
     }
     var counts = MomentumCounts()
