@@ -123,7 +123,7 @@ def tuned_attack():
     """`spare-public` against public examples, also with the seeds on which it was tuned"""
     job = MNIST + dirichlet(0.1) + PUBLIC + attacking("spare-public")
     yield "seeds", "accuracy of each run"
-    for name, seeds in ("1 to 3", (1, 2, 3)), ("11 to 13", SEEDS):
+    for name, seeds in ("1 to 3", (1, 2, 3)), (f"{SEEDS[0]} to {SEEDS[-1]}", SEEDS):
         yield name, "; ".join(percent(summary["accuracy"]) for summary in summaries(job, seeds))
 
 

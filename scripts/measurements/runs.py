@@ -82,7 +82,7 @@ FEDAVG = fields("training.aggregation=fedavg")
 ONE_SERVER = fields("servers={count: 1}")
 FOUR_SITES = fields("servers={count: 4, byzantine: 1}", "workers={count: 4, byzantine: 1}")
 # Attacks and defences were tuned with other seeds.
-SEEDS = 11, 12, 13
+SEEDS = 21, 22, 23
 
 
 def own(model, data=ROOT / "Datasets/mnist", arguments=()):

@@ -28,6 +28,9 @@ import Testing
     var testDescription: String { bug.rawValue }
   }
 
+  /// Raise it for a while to find a new seed. A long search in vain would use up the time of the whole tier.
+  private static let maxSeeds: UInt64 = 50
+
   private static let cases = [
     Case(.oneRetainedStep, .liveness, seed: 20_145, steps: 40, .paper),
     Case(.sentTwice, .uniqueness, seed: 5_008, steps: 40, .paper),
@@ -58,7 +61,7 @@ import Testing
     Case(.hastyAdoption, .agreement, seed: 5_269, steps: 20, .agreed),
     Case(.majorityOfModels, .quorum, seed: 5_001, steps: 12, .agreed),
     Case(.uncheckedHashes, .range, seed: 5_041, steps: 12, .agreed),
-    Case(.unrepairedMemory, .agreement, seed: 6_114, steps: 30, .agreed),
+    Case(.unrepairedMemory, .agreement, seed: 6_114, steps: 50, .agreed),
     Case(.ignoredDistance, .agreement, seed: 6_491, steps: 4, .agreed),
     Case(.lateFetch, .agreement, seed: 5_692, steps: 4, .agreed),
     Case(.fixedFirstGrace, .agreement, seed: 5_177, steps: 3, .agreed),
@@ -71,7 +74,7 @@ import Testing
 
   @Test(arguments: cases) func isFoundAndReduced(planted: Case) throws {
     let hooks = planted.bug.hooks
-    let seeds = planted.seed..<planted.seed + 2_000
+    let seeds = planted.seed..<planted.seed + Self.maxSeeds
     var finding: Swarm.Finding?
     for seed in seeds where finding == nil {
       finding = Swarm.test(planted.kind, seed: seed, steps: planted.steps, precisions: [.float32], hooks: hooks).finding
