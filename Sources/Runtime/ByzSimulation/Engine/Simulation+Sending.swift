@@ -46,7 +46,13 @@ extension Simulation {
     let delivery = Delivery(
       envelope: envelope, sender: sender, claimed: claimed, receiver: receiver,
       incarnation: nodes[receiver].incarnation)
-    let isRushing = if case .vector = message { informedNodes.contains(sender) } else { false }
+    let isRushing =
+      switch message {
+      case .vector: informedNodes.contains(sender)
+      // On a real link, the vector that follows does not overtake it.
+      case .examples: true
+      default: false
+      }
     // Vectors of faulty nodes take no time and do not delay others.
     let isSlow = isHonest[sender] && message.vector != nil
     let bytes = isSlow ? message.payloadBytes : 0
