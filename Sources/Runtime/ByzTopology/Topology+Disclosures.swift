@@ -16,7 +16,7 @@ package enum Disclosure: String, CaseIterable, Sendable {
     case .misfits: "the loss on its two worst classes, unless well below guessing, and these classes if well above"
     case .classShares: "the shares of its classes, which only servers get"
     case .exampleCount:
-      "its number of examples, which servers get; for equal work, workers learn that of the largest site"
+      "its number of examples, which servers get; for equal work, workers learn it if the site is among the largest"
     }
   }
 }

@@ -51,6 +51,13 @@ import Testing
     #expect(standing.weights(of: [0, 1, 2, 3], tolerating: 1) == [2.0 / 9 * (2.0 / 9), 1, 1, 1])
   }
 
+  /// Sender 6 has the harmful direction, too, so it thinks well of sender 5.
+  @Test func aConvictedJurorNoLongerProtectsItsAccomplice() throws {
+    var run = Run()
+    for _ in 0..<30 { run.advance(Array(0..<7), f: 2, sign: { $0 < 5 ? 1 : -1 }) }
+    #expect(try #require(run.advance(Array(0..<6), f: 1, sign: { $0 < 5 ? 1 : -1 })[5]) < 0.5)
+  }
+
   @Test func atMostFSendersLoseTheirStanding() {
     var generator = SeededGenerator(seed: 2)
     for _ in 0..<500 {

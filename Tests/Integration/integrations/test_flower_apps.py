@@ -7,6 +7,7 @@ import re
 import shlex
 import shutil
 from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import Mock, PropertyMock
 
 import numpy as np
 import pytest
@@ -14,7 +15,7 @@ import yaml
 from flower_project import HERE, PARTITIONED, TRUSTED, VERSION, Project, free_port
 
 from byzsgd import ProgramError
-from byzsgd._flower import arrays
+from byzsgd._flower import arrays, equal_work
 
 
 @pytest.fixture
@@ -94,6 +95,14 @@ def test_a_false_size_neither_spends_a_budget_nor_ends_a_worker(project, line, c
     calls, printed = count_calls(project, "--fault=worker-3=false-size", line=line)
     assert calls == [count] * 3
     assert warning in printed
+
+
+@pytest.mark.parametrize("shares, calls", [([0.1, 0.2, 0.3], 3), ([0.2, 0.4], 1)])
+def test_repetitions_end_well_before_the_time_limit(shares, calls):
+    node = Mock(request=Mock(examples_per_round=None, target_examples=40, max_train_calls=16))
+    type(node).used_time_share = PropertyMock(side_effect=shares)
+    client = Mock(adds_noise=False, train=lambda message, count, node, keeps_state: (None, count + 1))
+    assert equal_work.train_further(client, None, 0, 10, node) == calls
 
 
 def test_equal_work_continues_from_each_result(project):

@@ -24,7 +24,8 @@ extension GuardedMinimumDiameterAveraging {
 
     var identity: [UInt64]? {
       let senders = Set(standing.senders).union(histories.keys).union(previous.inputs.keys)
-      return senders.sorted().reduce(into: [UInt64(aggregationCount), UInt64(previous.step ?? 0)]) { numbers, sender in
+      let counts = [aggregationCount, previous.step ?? 0, previous.tolerated].map(UInt64.init)
+      return senders.sorted().reduce(into: counts) { numbers, sender in
         let history = histories[sender]
         let vectors = [history?.deviation, history?.squares, previous.inputs[sender], previous.momentums[sender]]
         numbers += [UInt64(sender), weightSums[sender, default: 0].bitPattern] + vectors.map { $0?.identity ?? 0 }

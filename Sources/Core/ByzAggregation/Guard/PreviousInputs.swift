@@ -9,14 +9,16 @@ struct PreviousInputs: Sendable {
   private(set) var momentums: [Int: Vector] = [:]
   /// Their step; nil if the caller does not number its rounds.
   private(set) var step: Int?
+  /// The f with which they were aggregated. It falls when a sender is convicted.
+  private(set) var tolerated = 0
 
   /// Whether these are the inputs just before an aggregation in `context`. They are not if a server has skipped or
   /// repeated a step.
   func precede(_ context: AggregationContext) -> Bool { step.map { $0 + 1 } == context.run?.step }
 
   /// What follows these inputs after an aggregation of `next`.
-  func followed(by next: [Vector], of senders: [Int], in context: AggregationContext) -> PreviousInputs {
-    var result = PreviousInputs(step: context.run?.step)
+  func followed(by next: [Vector], of senders: [Int], f: Int, in context: AggregationContext) -> PreviousInputs {
+    var result = PreviousInputs(step: context.run?.step, tolerated: f)
     for (sender, input) in zip(senders, next) {
       result.inputs[sender] = input
       guard context.run?.isNesterov == true else { continue }
@@ -34,6 +36,8 @@ struct PreviousInputs: Sendable {
   /// juror.
   func submit(to standing: inout Standing, _ next: [Vector], of senders: [Int], f: Int, in context: AggregationContext)
   {
+    // With a lower f, the last opinions of a convicted juror would decide the scores of its accomplices.
+    if f < tolerated { standing.dismissJurors(otherThan: senders) }
     guard precede(context), !inputs.isEmpty else { return }
     let judged = inputs.sorted { $0.key < $1.key }
     let isNesterov = context.run?.isNesterov == true

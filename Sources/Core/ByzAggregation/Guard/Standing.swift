@@ -78,6 +78,11 @@ struct Standing: Sendable {
     for (sender, column) in zip(judged, columns) { opinions[sender] = column }
   }
 
+  /// Forgets the opinions of all jurors but these.
+  mutating func dismissJurors(otherThan kept: [Int]) {
+    opinions = opinions.mapValues { $0.filter { kept.contains($0.key) } }
+  }
+
   /// The standing of each of at least 2f + 1 `senders`: above 0, and at most 1.
   func weights(of senders: [Int], tolerating f: Int) -> [Double] {
     let references = senders.map { opinion(of: $0, rank: f + 1, tolerating: f) }

@@ -201,7 +201,7 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
       let updated = f > 0 && Self.keepsHistories(in: context) ? state.storage(for: senders, length: length) : []
       let result = evaluate(inputs, tolerating: f, in: context, after: &state, writing: updated)
       state.record(updated, of: senders, weights: result.entering)
-      state.previous = f > 0 ? state.previous.followed(by: inputs, of: senders, in: context) : PreviousInputs()
+      state.previous = f > 0 ? state.previous.followed(by: inputs, of: senders, f: f, in: context) : PreviousInputs()
       return result.aggregate
     }
   }

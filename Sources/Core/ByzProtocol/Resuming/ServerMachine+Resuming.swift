@@ -81,7 +81,9 @@ extension ServerMachine {
     // Servers need equal records, and one that has fetched `checkpoint` has only its model. But all save the periodic
     // ones. A state that the rule still has stays, like that of a server that catches up.
     let every = max(1, configuration.settings.checkpointEvery)
-    ruleMemory.restore((resumption[checkpoint.step / every * every] ?? checkpoint).ruleRecords)
+    // After an earlier resumption, that checkpoint may be discarded, but its records are restored already.
+    let periodic = resumption[checkpoint.step / every * every]
+    if periodic != nil || progress.resumedStep == nil { ruleMemory.restore((periodic ?? checkpoint).ruleRecords) }
     aggregated = nil
     progress.resumedStep = checkpoint.step
     if let signed = resumption.fetchedQuorum(of: checkpoint.step) { catchUp.keptQuorum = signed }

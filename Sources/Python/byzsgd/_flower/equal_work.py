@@ -10,6 +10,8 @@ from .client import Client
 from .node import Node
 
 REMEDY = "set training.examples_per_round to the largest site's size for equal work, or to 1"
+# No further training begins after this share of the time limit. It can then take twice as long as all before it.
+MAX_TIME_SHARE = 1 / 3
 
 
 def train_further(client: Client, message: Message, arrays: Arrays, examples: int | None, node: Node) -> Arrays:
@@ -36,6 +38,9 @@ def train_further(client: Client, message: Message, arrays: Arrays, examples: in
         return arrays
     try:
         for _ in repetitions:
+            if node.used_time_share > MAX_TIME_SHARE:
+                warn("step_limit_ms leaves no time to train again in a round, so it does less work than larger sites")
+                break
             _, arrays = client.train(message, arrays, node, keeps_state=False)
     except ProgramError as error:
         warn(f"the client fails if it trains again in a round, so it does less work than larger sites: {error}")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+import time
 from typing import NoReturn
 
 from .._errors import ProgramError
@@ -31,7 +33,13 @@ class Node:
         if request.poison:
             raise ProgramError(f"the fault {request.poison.kind} needs the examples, which only the app knows")
         self.request = request
+        self._received = time.monotonic()
         self.model = self.layout.read(request.parameters)
+
+    @property
+    def used_time_share(self) -> float:
+        """The share of the request's time limit that has passed."""
+        return 1000 * (time.monotonic() - self._received) / (self.request.limit_milliseconds or math.inf)
 
     def serve_without_app(self) -> NoReturn:
         """Goes on to tell the initial model, until the node ends this process."""
