@@ -53,8 +53,8 @@ extension CodeConsent {
     }
     if whole.equalizesWork {
       note(
-        "note: a site with at most half as many examples as another trains several times in a round, unless it uses "
-          + "LocalDpMod or Opacus; if the app adds other noise for privacy, set training.examples_per_round to 1")
+        "note: sites report their sizes, and small ones train several times in a round, unless they use LocalDpMod or "
+          + "Opacus; if the app adds other noise for privacy, set training.examples_per_round to 1")
     }
     if served.contains(where: { $0.role == .worker && whole.getsPartitionKeys($0) }) {
       note(

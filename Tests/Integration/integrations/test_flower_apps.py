@@ -74,7 +74,9 @@ def count_calls(project, *options, command="simulate", line=""):
 
 def test_small_sites_repeat_their_training_by_default(project):
     project.write(GUARDED, rounds=2, quirk="sizes")
-    assert count_calls(project, command="launch")[0] == [1 + 1, 1 + 3, 1 + 16]
+    calls, printed = count_calls(project, command="launch")
+    assert calls == [1 + 1, 1 + 3, 1 + 16]
+    assert "it trains 3 times in a round" in printed
 
 
 def test_a_false_size_multiplies_the_work_by_at_most_four(project):

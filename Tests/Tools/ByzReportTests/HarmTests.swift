@@ -32,7 +32,7 @@ import Testing
     let topology = fixture.topology
     let directory = fixture.directory
     let record = try NodeRecord(of: .server(0), in: topology, directory: directory)
-    for step in 1...40 {
+    for step in 1...topology.training.steps {
       let vectors = inputs(step).map { Vector($0) }
       let workers = vectors.indices.map { NodeID.worker($0) }
       let sample = AggregationSample(of: vectors, tolerating: 1, aggregate: aggregate)
@@ -65,6 +65,12 @@ import Testing
     let (summary, page) = try run(weights: { _ in [1, 0.8, 1] }, demoted: { $0 <= steps ? [.worker(1)] : [] })
     #expect(summary.findings.contains { $0.sentence(in: nil).hasSuffix("its mean weight was 0.80") } == isNamed)
     #expect(page.contains("worker-1 lost its standing in 25 % of the steps") == isNamed)
+  }
+
+  @Test(arguments: [(2, false), (3, true)]) func aShortRunNeedsThreeSuchSteps(steps: Int, isNamed: Bool) throws {
+    let (summary, _) = try run(
+      ["training.steps=8"], weights: { _ in [1, 0.8, 1] }, demoted: { $0 <= steps ? [.worker(1)] : [] })
+    #expect(summary.findings.contains { $0.sentence(in: nil).contains("lost its standing") } == isNamed)
   }
 
   /// One worker with a coordinate of its own may be an attacker that wants a weaker rule.

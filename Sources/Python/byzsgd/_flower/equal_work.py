@@ -36,6 +36,8 @@ def train_further(client: Client, message: Message, arrays: Arrays, examples: in
             f"time spends its privacy budget. The model may then learn at the pace of the small sites: {REMEDY}"
         )
         return arrays
+    if repetitions:
+        warn(f"it trains {1 + len(repetitions)} times in a round, since another site claims to be so much larger")
     try:
         for _ in repetitions:
             if node.used_time_share > MAX_TIME_SHARE:

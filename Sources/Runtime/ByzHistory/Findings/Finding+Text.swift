@@ -10,7 +10,8 @@ extension Finding {
   package static let reference = "for possible causes and remedies, see Documentation/output.md#findings"
 
   /// The same for those that are `isAboutData`.
-  package static let dataReference = "this is no proof of a mistake; see Documentation/wrong-site.md#its-data-differ"
+  package static let dataReference =
+    "this is no proof of a mistake, since attackers can cause it; see Documentation/wrong-site.md#its-data-differ"
 
   /// What the named site should look at; nil unless the finding `isAboutData`.
   package var advice: String? {

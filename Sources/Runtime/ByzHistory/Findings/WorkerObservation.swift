@@ -27,13 +27,17 @@ struct WorkerObservation {
   private static let minWeight = 0.25
   /// An honest worker can lose its standing for a few steps, as after a batch with a rare class.
   private static let maxDemoted = 0.1
+  /// Up to this number of steps, that is so in a short run, too.
+  private static let maxDemotedSteps = 2
 
   /// Nil if the worker counts about as much as the others, and is about as fast.
   func finding(in topology: Topology) -> Finding? {
     guard steps >= MomentumCounts.minSteps else { return nil }
     let pace = neededSeconds >= 1.25 * usualSeconds && usualSeconds > 0 ? pace(in: topology) : nil
     if isLate(in: topology) { return .lateWorker(node: worker, arrived: arrived, pace: pace) }
-    if demoted > Self.maxDemoted { return .lostStanding(node: worker, share: demoted, weight: own.used) }
+    if demoted > Self.maxDemoted, Int((demoted * Double(steps)).rounded()) > Self.maxDemotedSteps {
+      return .lostStanding(node: worker, share: demoted, weight: own.used)
+    }
     if countsLittle { return .underusedWorker(node: worker, own: own, usual: usual) }
     return neededSeconds - usualSeconds < Self.minDelay ? nil : pace.map { .slowWorker(node: worker, pace: $0) }
   }
