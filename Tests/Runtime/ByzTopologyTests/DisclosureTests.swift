@@ -46,7 +46,9 @@ import Testing
     let topology = try Examples.read(text, set: assignments)
     #expect(topology.equalizesWork == isEqual)
     #expect(try Examples.read(topology.yaml).equalizesWork == isEqual)
-    #expect(try Topology(yaml: text, file: "job.yaml", assuming: topology.keptFields).equalizesWork == isEqual)
+    let changes = assignments.filter { $0.hasPrefix("workers") || $0.hasPrefix("training.aggregation") }
+    let continued = try Topology(yaml: text, file: "job.yaml", overriding: changes, assuming: topology.keptFields)
+    #expect(continued.equalizesWork == isEqual)
   }
 
   @Test func aListAlsoHoldsForARunOfAnEarlierRelease() throws {
