@@ -6,7 +6,7 @@ import ByzNumerics
 /// A worker reports its size with each gradient. A server sends its target before each model, and a worker follows the
 /// median of the servers' targets. No step waits for either message, so each site trains once in its first round.
 ///
-/// A size gives no weight. A small claim changes nothing for other sites, and a large one only up to `maxFactor`.
+/// A size gives no weight. A small claim only hides the liar's own size, and `maxFactor` limits a large one.
 package struct EqualWork: Sendable {
   /// The largest target, as a multiple of the (f + 1)-th largest size, which is at most an honest site's.
   package static let maxFactor = 4

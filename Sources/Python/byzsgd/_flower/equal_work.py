@@ -10,7 +10,7 @@ from .client import Client
 from .node import Node
 
 REMEDY = "set training.examples_per_round to the largest site's size for equal work, or to 1"
-# No further training begins after this share of the time limit. It can then take twice as long as all before it.
+# The share of `step_limit_ms` after which no repetition begins. The rest leaves room for a last one that is slow.
 MAX_TIME_SHARE = 1 / 3
 
 

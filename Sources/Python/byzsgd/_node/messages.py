@@ -131,9 +131,9 @@ class GradientRequest:
     public_path: str | None = None
     # For equal work: the number of examples within which a Flower app repeats its training, and how often at most.
     examples_per_round: int | None = None
-    # What the servers propose in its place, if the topology has none.
-    target_examples: int | None = None
     max_train_calls: int = 1
+    # The servers' target for equal work, which applies if the topology states no `examples_per_round`.
+    target_examples: int | None = None
     # Whether the work serves only `byzsgd evaluate`, after the federated run.
     stays_at_site: bool = False
     # Whether the node only wants `steps_alone` of the answer, and sends the result nowhere.
